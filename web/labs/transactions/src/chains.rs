@@ -21,6 +21,10 @@ pub(crate) fn chains(
     db: &DatabaseView,
     max_versions: usize,
 ) -> impl IntoView + use<> {
+    // The view model keeps every version, even those that this planted bug discards.
+    let early_gc = player.labs.simulation_registry.bug("early-gc");
+    let collects_early =
+        early_gc.is_some_and(|bug| player.read(|session| session.scenario().bugs.contains(&bug)));
     let rows = db.rows.iter().enumerate().map(|(row, chain)| {
         let visible = db
             .snapshots
@@ -30,8 +34,9 @@ pub(crate) fn chains(
         let recent = chain.versions.len().saturating_sub(max_versions).max(round_start.unwrap_or(0));
         let current = chain.versions.iter().rposition(is_current);
         let first = visible.chain(current).fold(recent, usize::min);
-        let versions =
-            (first..chain.versions.len()).map(|index| version(db, row, index)).collect_view();
+        let versions = (first..chain.versions.len())
+            .map(|index| version(db, row, index, collects_early))
+            .collect_view();
         let name = chain.name.to_string();
         let is_highlighted = player.is_highlighted(&Target::Row(name.clone()));
         view! { <li data-evidence=is_highlighted><b>{story::row_name(db, &name)}</b><ol>{versions}</ol></li> }
@@ -63,15 +68,35 @@ fn version_in_snapshot(versions: &[RowVersionView], snapshot: &SnapshotView) -> 
     })
 }
 
+/// Whether the writer of `versions[index]` replaced that version before it committed.
+fn is_intermediate(versions: &[RowVersionView], index: usize) -> bool {
+    versions[index + 1..].iter().any(|later| {
+        later.writer == versions[index].writer && later.status == TransactionStatus::Committed
+    })
+}
+
 /// The list item for version `index` of `db.rows[row]`, in the color of its writer's session.
-fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<> {
+fn version(
+    db: &DatabaseView,
+    row: usize,
+    index: usize,
+    collects_early: bool,
+) -> impl IntoView + use<> {
     let versions = &db.rows[row].versions;
     let RowVersionView { value, writer, status, .. } = versions[index];
     let writer = writer.filter(|_| !is_reset(db, &versions[index]));
     let writer = writer.map(|writer| &db.transactions[writer]);
+    let is_collected = collects_early && versions[index].superseded_at_step.is_some();
+    let is_recovered =
+        index > 0 && versions[index].writer.is_none() && db.lost_rows.contains(&db.rows[row].name);
     let origin = match (writer, status) {
+        _ if is_collected => "removed".to_owned(),
+        (None, _) if is_recovered => "after recovery".to_owned(),
         (None, _) => "initial".to_owned(),
         (Some(txn), TransactionStatus::Open) => format!("{}, uncommitted", txn.name),
+        (Some(txn), TransactionStatus::Committed) if is_intermediate(versions, index) => {
+            format!("{}, intermediate", txn.name)
+        }
         (Some(txn), TransactionStatus::Committed) => format!("{}, committed", txn.name),
         (Some(txn), TransactionStatus::Aborted) => format!("{}, rolled back", txn.name),
     };
@@ -88,7 +113,13 @@ fn version(db: &DatabaseView, row: usize, index: usize) -> impl IntoView + use<>
         }
     });
     let readers = readers(db, VersionPosition { row, version: index });
-    let class = if is_current(&versions[index]) { "current" } else { status_class(status) };
+    let class = if is_collected {
+        "removed"
+    } else if is_current(&versions[index]) {
+        "current"
+    } else {
+        status_class(status)
+    };
     view! {
         <li>
             <span class=format!("row-version {class}")
@@ -120,6 +151,18 @@ mod tests {
     use shardlab_runtime::session::Session;
 
     static LABS: Registry = Registry::new(&[&LAB]);
+
+    #[test]
+    fn only_the_last_write_of_a_transaction_is_committed() {
+        let text = "end 6s\ndatabase a: repeatable-read, x = 10\n\
+                    t1: write x = 101\nt1: write x = 11\nt1: commit";
+        let mut session = Session::open(LABS, text);
+        session.run_to_end();
+        session.seek(session.end());
+        let db = view_model::database(&session, 0).unwrap();
+        assert!(is_intermediate(&db.rows[0].versions, 1));
+        assert!(!is_intermediate(&db.rows[0].versions, 2));
+    }
 
     #[test]
     fn snapshot_excludes_later_commits() {

@@ -15,7 +15,7 @@ use shardlab_layout::summary::join_names;
 pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary_metrics: &[
         MetricColumn { metric: "throughput", header: "commits" },
-        MetricColumn { metric: "drift", header: "lost updates" },
+        MetricColumn { metric: "drift", header: "error in the total" },
         MetricColumn { metric: "abort-rate", header: "abort rate" },
         MetricColumn { metric: "p50", header: "p50" },
         MetricColumn { metric: "p99", header: "p99" },
@@ -23,8 +23,8 @@ pub(super) const DATABASE_COMPARISON: ComparisonSpec = ComparisonSpec {
     ],
     sweep_curves: [
         CurveSpec { metric: "throughput", title: "commits", unit: "/s", scale: 1.0 },
-        CurveSpec { metric: "p99", title: "p99 latency", unit: "us", scale: 1e6 },
         CurveSpec { metric: "abort-rate", title: "abort rate", unit: "%", scale: 1.0 },
+        CurveSpec { metric: "p99", title: "p99 latency", unit: "us", scale: 1e6 },
     ],
     summarize: |input| Some(summarize_commits(input.primary, input.cluster_names)),
     ..REQUEST_COMPARISON

@@ -196,8 +196,12 @@ fn history(player: Player, database: Memo<Option<DatabaseView>>, is_thumbnail: b
 fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoView + use<> {
     let labels::StyledText { class, text: label } = labels::verdict(db);
     let last_abort = if is_thumbnail { None } else { db.latest_conflict_description.as_ref() };
+    // The title names a real product, which must not be blamed for a planted bug.
+    let has_bug = player.read(|session| !session.scenario().bugs.is_empty());
+    let bug_note = if has_bug && !is_thumbnail { ", with a planted bug" } else { "" };
+    let title = format!("{}{bug_note}", labels::title(db));
     view! {
-        <h3>{labels::title(db)}</h3>
+        <h3>{title}</h3>
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
         {db.pending_commit_description.as_ref().filter(|_| !is_thumbnail).map(|reason| {
             view! {

@@ -136,7 +136,13 @@ fn unseen_note(db: &DatabaseView, index: usize, cycle: &[DependencyEdge]) -> Opt
     cycle.iter().filter(|edge| edge.kind == DependencyKind::ReadWrite).find_map(|edge| {
         let [read, write] = witnesses(db, edge)?;
         let reader = story::actor(db, db.steps[read.step].session);
-        (write.step == index).then(|| format!("unseen by {reader}"))
+        // In a non-repeatable read, the same transaction does see the write later.
+        let is_seen_later = db.steps[read.step..].iter().any(|later| {
+            later.transaction == db.steps[read.step].transaction
+                && later.reads.iter().any(|version| db.steps[index].writes.contains(version))
+        });
+        let qualifier = if is_seen_later { " at first" } else { "" };
+        (write.step == index).then(|| format!("unseen by {reader}{qualifier}"))
     })
 }
 
