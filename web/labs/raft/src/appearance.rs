@@ -190,7 +190,8 @@ impl Machine<'_> {
         let names: Vec<&str> = voters.map(|voter| group.name_of(voter.id)).collect();
         let mut notes = Vec::new();
         // A voter forgets its vote in a later term, and the rest would look like too few.
-        if names.len() > leader.voters.len() / 2 {
+        let is_latest_term = group.members().all(|member| member.term <= leader.term);
+        if is_latest_term && names.len() > leader.voters.len() / 2 {
             let list = names.join(", ");
             let wordings = [
                 format!("elected by {list}"),

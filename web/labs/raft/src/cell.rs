@@ -72,7 +72,7 @@ impl EntryState {
                 [", committed, yet differs from the leader", ", differs"]
             }
             Progress::Stored if self.differs => {
-                [", not committed, differs from the leader", ", not committed"]
+                [", not committed here, differs from the leader", ", not committed"]
             }
             _ if self.differs => [", differs from the leader", ", differs"],
             Progress::Committed => ["", ""],

@@ -7,7 +7,7 @@
 //! ```
 
 use shardlab_lab_raft::view_model::{EntryKind, LogEntryView, ReplicaView};
-use shardlab_layout::picture::shape::{Shape, first_fitting, inset};
+use shardlab_layout::picture::shape::{Shape, first_fitting, inset, shortened};
 use shardlab_layout::point::{Point, Rect};
 use shardlab_ui::views::display::short_name;
 
@@ -61,7 +61,8 @@ impl LogRow {
         let mut shapes = log.run_labels(&cells);
         shapes.extend(log.omissions().chain(log.snapshot()).chain(log.end_note()));
         if let Some(x) = columns.boundary_after(replica.commit_index) {
-            let bar = Rect { x: x - 1.25, width: 2.5, ..band };
+            // The bar starts below the labels, which may extend past it.
+            let bar = Rect { x: x - 1.25, y: y - 2.0, width: 2.5, height: height + 5.0 };
             shapes.push(Shape::rect("commit-point", bar, 1.0));
         }
         let evidence =
@@ -204,7 +205,12 @@ fn cell_shapes(entry: &LogEntryView, frame: Rect) -> Vec<Shape> {
     if frame.height >= MIN_HEIGHT_FOR_COMMAND {
         let offset = (frame.height * 0.2).min(9.0);
         index_y -= offset;
-        let command = first_fitting(&wordings, frame.width);
+        // Without an ellipsis, the start of a batch would read as the whole batch.
+        let command = if command.contains(" and ") {
+            shortened(command, frame.width - 6.0)
+        } else {
+            first_fitting(&wordings, frame.width)
+        };
         shapes.push(Shape::text("centered fine", center.x, center.y + offset, command));
     }
     let class = if frame.width >= 48.0 { "centered heading" } else { "centered strong" };

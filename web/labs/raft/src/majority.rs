@@ -71,6 +71,9 @@ pub(crate) fn explain(
     }
     let voters = replicas.iter().filter(|replica| authority.voters.contains(&replica.id)).collect();
     let group = Group { session, snapshot, voters, leader: newest_leader(replicas, cluster) };
+    if let Some(conflict) = group.explain_conflict() {
+        return conflict;
+    }
     // An entry's author has voted for itself, and matters more than a follower on its side.
     let mut holders = group.voters.clone();
     holders.sort_by_key(|voter| voter.voted_for != Some(voter.id));
@@ -127,6 +130,24 @@ impl Group<'_> {
         format!("{count} of {nodes}; it needs {}", self.majority())
     }
 
+    /// Describes a committed entry that the leader lacks, which correct Raft rules out. A replica in
+    /// a later term is ignored, because a deposed leader may well lack its successor's entries.
+    fn explain_conflict(&self) -> Option<Explanation> {
+        let leader = self.leader?;
+        let holder = self.voters.iter().find(|voter| {
+            let last_committed = voter.entry(voter.commit_index.min(voter.last_index));
+            voter.term <= leader.term
+                && last_committed.is_some_and(|entry| holds(leader, entry) == Some(false))
+        })?;
+        let (holder, leader) = (short_name(&holder.name), short_name(&leader.name));
+        Some(Explanation {
+            class: "fault",
+            headline: "The logs disagree on a committed entry".to_owned(),
+            count: format!("{holder} treats an entry as committed that leader {leader} lacks."),
+            ..Explanation::default()
+        })
+    }
+
     /// Describes the first entry of `holder` that is on too few machines to commit. Returns `None`
     /// if the holder reaches a majority, or is down and so does not even reach itself.
     fn explain_stranded_entry(&self, holder: &ReplicaView) -> Option<Explanation> {
@@ -165,8 +186,11 @@ impl Group<'_> {
 
     fn explain_leader(&self, leader: &ReplicaView) -> Explanation {
         let (name, reached) = (short_name(&leader.name), self.reached_count(leader));
-        let (class, verb) =
-            if reached >= self.majority() { ("good", "can") } else { ("fault", "cannot") };
+        let (class, status) = if reached >= self.majority() {
+            ("good", "can commit")
+        } else {
+            ("fault", "has no majority")
+        };
         let cluster = leader.cluster as usize;
         let has_lost_client = self.snapshot.nodes.iter().any(|node| {
             node.role == Role::Client
@@ -185,13 +209,13 @@ impl Group<'_> {
         };
         Explanation {
             class,
-            headline: format!("Leader {name} {verb} commit"),
+            headline: format!("Leader {name} {status}"),
             count,
             tally,
             detail: if has_lost_client {
                 format!("Clients that are cut off cannot reach {name}.")
             } else {
-                "An entry commits once a majority has acknowledged it.".to_owned()
+                "A new entry commits once a majority has acknowledged it.".to_owned()
             },
         }
     }
@@ -219,6 +243,7 @@ mod tests {
     use super::*;
     use crate::tests::LABS;
     use shardlab_lab_raft::view_model;
+    use shardlab_ui::player::session::Time;
 
     const ISOLATED_WRITE: &str = "at 2s partition leader c1\nat 2s c1: put x 2";
 
@@ -236,6 +261,15 @@ mod tests {
         assert!(isolated.detail.contains("will overwrite"), "{isolated:?}");
         let healed = explanation_after(&format!("{ISOLATED_WRITE}\nat 3s heal"));
         assert_eq!(healed.count, "It reaches a majority: 5 of 5.");
+    }
+
+    #[test]
+    fn leader_without_a_committed_entry_is_a_fault() {
+        let text = "seed 5\nraft 5 nodes\nbug no-joint-consensus\nat 500ms members n3 n5\nend 1s\n";
+        let mut session = Session::open(LABS, text);
+        session.seek(Time(703_500));
+        let banner = explain(&session, &session.snapshot(), &view_model::replicas(&session), 0);
+        assert_eq!(banner.count, "n3 treats an entry as committed that leader n2 lacks.");
     }
 
     #[test]

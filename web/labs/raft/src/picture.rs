@@ -1,7 +1,9 @@
 //! Renders the `Scene` of a Raft group into the stage's SVG element.
 //!
-//! The scene is rebuilt after every event. Each layer has a memo of its own, so that only changed
-//! layers are redrawn, and a cell keeps its element, and with it the keyboard focus, as it scrolls.
+//! While playback is paused or slow, the scene is rebuilt after every event. At full speed it is
+//! only sampled, because any change makes the browser lay out and paint the whole SVG element.
+//! Each layer has a memo of its own, so that only changed layers are redrawn, and a cell keeps its
+//! element, and with it the keyboard focus, as it scrolls.
 
 use leptos::prelude::*;
 use shardlab_lab_raft::view_model;
@@ -10,6 +12,7 @@ use shardlab_layout::point::{Point, Rect, Size, format_px};
 use shardlab_ui::lab::StageContext;
 use shardlab_ui::picture::{changing_elements, elements, message_layer, node_boxes, watch_nodes};
 use shardlab_ui::player::session::NodeId;
+use shardlab_ui::player::speed::REAL_TIME_INDEX;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::keyboard::consume_press;
@@ -21,10 +24,14 @@ use crate::log_row::{Cell, LogRow};
 use crate::scene::{Group, Scene};
 use crate::{banner, majority, newest_leader, replicas};
 
+/// The simulated time between two samples at full speed. An election timeout spans several.
+const SAMPLE_INTERVAL_MICROS: u64 = 70_000;
+
 pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
     let (player, frame) = (context.player, context.frame(cluster));
     let crashed_leader = watch_crashed_leader(player, cluster);
-    let scene = watch_scene(player, cluster, frame, crashed_leader);
+    let sample = watch_sample(player);
+    let scene = watch_scene(player, cluster, frame, crashed_leader, sample);
     let transform = Memo::new(move |_| {
         let Rect { x, y, .. } = frame.get();
         format!("translate({x:.1} {y:.1}) scale({:.3})", scene.read().scale)
@@ -32,7 +39,7 @@ pub(crate) fn group_picture(context: StageContext, cluster: usize) -> AnyView {
     let rows = if context.thumbnail {
         (move || scene.with(still_rows)).into_any()
     } else {
-        interactive_rows(player, scene)
+        interactive_rows(player, scene, sample)
     };
     view! {
         <g class="picture raft" data-role="group" transform=move || transform.get()>
@@ -62,21 +69,38 @@ fn watch_crashed_leader(player: Player, cluster: usize) -> Memo<Option<NodeId>> 
     })
 }
 
+/// The number of the current sample, or `None` if the picture follows every revision. Throttled
+/// rendering needs no sampling, because it already limits the rate of revisions.
+fn watch_sample(player: Player) -> Memo<Option<u64>> {
+    Memo::new(move |_| {
+        let is_sampled = player.playing.get()
+            && !player.auto_speed.get()
+            && player.speed_index.get() >= REAL_TIME_INDEX
+            && !player.rendering_throttled.get();
+        is_sampled.then(|| player.clock.get() / SAMPLE_INTERVAL_MICROS)
+    })
+}
+
 fn watch_scene(
     player: Player,
     cluster: usize,
     frame: Memo<Rect>,
     crashed_leader: Memo<Option<NodeId>>,
+    sample: Memo<Option<u64>>,
 ) -> Memo<Scene> {
     let (replicas, clients) = (replicas(player), player.watch(view_model::clients));
     let nodes = watch_nodes(player, cluster);
     Memo::new(move |_| {
+        if sample.get().is_none() {
+            player.revision.track();
+        }
         let Rect { width, height, .. } = frame.get();
         let crashed_leader = crashed_leader.get();
-        let (nodes, clients, replicas) = (nodes.read(), clients.read(), replicas.read());
+        let nodes = nodes.read();
+        let (clients, replicas) = (clients.read_untracked(), replicas.read_untracked());
         let group = Group {
             cluster,
-            snapshot: &player.snapshot.read(),
+            snapshot: &player.snapshot.read_untracked(),
             replicas: &replicas,
             clients: &clients,
             nodes: &nodes,
@@ -123,7 +147,7 @@ fn majority_banner(
     .into_any()
 }
 
-fn interactive_rows(player: Player, scene: Memo<Scene>) -> AnyView {
+fn interactive_rows(player: Player, scene: Memo<Scene>, sample: Memo<Option<u64>>) -> AnyView {
     let nodes = Memo::new(move |_| scene.read().nodes.clone());
     let logs = transient_list(
         move || scene.read().logs.clone(),
@@ -131,7 +155,8 @@ fn interactive_rows(player: Player, scene: Memo<Scene>) -> AnyView {
         move |log| log_row(player, log),
     );
     let countdowns = move || {
-        let now = player.render_time();
+        let is_sampled = sample.get().is_some();
+        let now = if is_sampled { player.clock.get_untracked() } else { player.render_time() };
         scene.read().countdowns.iter().map(|countdown| countdown.path(now)).collect::<String>()
     };
     view! {

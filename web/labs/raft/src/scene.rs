@@ -426,6 +426,21 @@ mod tests {
     }
 
     #[test]
+    fn votes_are_not_listed_once_a_voter_may_have_forgotten_its_own() {
+        let lists_votes = |scene: Scene| {
+            let mut shapes = scene.nodes.iter().flat_map(|card| &card.shapes);
+            shapes.any(
+                |shape| matches!(shape, Shape::Text { content, .. } if content.contains("votes")),
+            )
+        };
+        let campaign = "at 100ms campaign n1";
+        assert!(lists_votes(final_scene(campaign, |_| {})));
+        let later_term =
+            final_scene(campaign, |replica| replica.term += u32::from(replica.name == "n3"));
+        assert!(!lists_votes(later_term));
+    }
+
+    #[test]
     fn commit_label_names_its_replica() {
         let scene = final_scene("at 100ms campaign n1", |_| {});
         let expected = "committed up to 1 on n1";

@@ -240,10 +240,13 @@ fn linearization_point(geometry: &BarLayout, bar: &OperationBar) -> Option<impl 
         format_px(CLIENT_COLUMN_WIDTH + point_x),
         format_px(geometry.y + BAR_HEIGHT / 2.0)
     );
+    // Two digits fit in the circle, and each further digit widens it.
+    let number = position.to_string();
+    let half_width = POINT_RADIUS * (number.len() as f64 / 2.0).max(1.0);
     Some(view! {
         <g class="operation-number" aria-hidden="true" transform=middle>
-            <circle r=format_px(POINT_RADIUS)></circle>
-            <text y="3.5" text-anchor="middle">{position.to_string()}</text>
+            <ellipse rx=format_px(half_width) ry=format_px(POINT_RADIUS)></ellipse>
+            <text y="3.5" text-anchor="middle">{number}</text>
         </g>
     })
 }
