@@ -170,7 +170,15 @@ fn targets(action: &ActionView) -> impl Iterator<Item = NodeId> {
 
 fn summarize(session: &Session, subjects: &[Subject<'_>]) -> Finding {
     let sentences = subjects.iter().map(|subject| (subject.cluster, subject.sentence()));
-    compare_clusters(session, &sentences.collect())
+    let mut summary = compare_clusters(session, &sentences.collect());
+    // A count that the clusters share would otherwise read as their sum.
+    if subjects.len() > 1 && summary.tone != Tone::Neutral && !summary.text.contains('\n') {
+        let clusters = &session.scenario().clusters;
+        let names = subjects.iter().map(|subject| clusters[subject.cluster].name.clone());
+        let names = list(&Vec::from_iter(names), "clusters");
+        summary.text = format!("{names} alike: {}", summary.text);
+    }
+    summary
 }
 
 /// One sentence for all clusters if they fared alike, and otherwise one line for each.
@@ -325,6 +333,21 @@ impl Subject<'_> {
         entry.map_or_else(String::new, |entry| entry.short_name.to_string())
     }
 
+    /// Whether the cluster is a bank, which counts each attempt at a transfer, and only as it ends.
+    fn is_bank(&self) -> bool {
+        self.is_lab("transfers")
+    }
+
+    fn is_lab(&self, keyword: &str) -> bool {
+        self.session.scenario().cluster(self.cluster).is_some_and(|spec| spec.keyword() == keyword)
+    }
+
+    /// `3 requests`, or `3 attempts` where a retry may yet succeed.
+    fn count_failed(&self) -> String {
+        let plural = if self.is_bank() { "attempts" } else { "requests" };
+        unit::quantity(self.effect.during.requests.failed, plural)
+    }
+
     fn has_command(&self, is_match: impl Fn(&Command) -> bool) -> bool {
         self.action.commands.iter().any(|executed| is_match(&executed.command))
     }
@@ -335,9 +358,9 @@ impl Subject<'_> {
     }
 }
 
-/// Capitalizes the first word, unless it is a name such as `n2` or `p99`.
+/// Capitalizes the first word, unless it is a name such as `n2`, `p99` or `user:1`.
 fn capitalize(text: &str) -> String {
-    let first_word = text.split([' ', ',', ':']).next().unwrap_or_default();
+    let first_word = text.split([' ', ',']).next().unwrap_or_default().trim_end_matches(':');
     if first_word.is_empty() || !first_word.chars().all(|letter| letter.is_ascii_lowercase()) {
         return text.into();
     }

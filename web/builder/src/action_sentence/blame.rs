@@ -112,8 +112,7 @@ pub(super) fn unattributed_failures(subject: &Subject<'_>) -> Option<String> {
         return Some(format!("no request failed, apart from {statements}"));
     }
     (during.requests.failed > 0 && was_troubled(subject)).then(|| {
-        let (requests, period) =
-            (quantity(during.requests.failed, "requests"), time(during.duration));
+        let (requests, period) = (subject.count_failed(), time(during.duration));
         format!("{requests} failed in the next {period}, but the trouble had begun earlier")
     })
 }

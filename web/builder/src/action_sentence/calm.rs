@@ -12,7 +12,7 @@ use super::{ActionKind, Subject, targets, time};
 use shardlab_layout::unit::quantity;
 use shardlab_runtime::lab::{GroupStatus, RequestCounts, WallClockUse};
 use shardlab_runtime::scenario::Command;
-use shardlab_runtime::session::{NodeId, Role};
+use shardlab_runtime::session::{ActionEffect, Duration, NodeId, Role};
 use std::collections::BTreeSet;
 
 /// The sentence of an action without findings, from the most specific reason to the least.
@@ -44,17 +44,34 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
     }
     let recent = subject.effect.after.traffic.requests.completed;
     if during.duration < MIN_PERIOD || recent < MIN_LATENCY_SAMPLES {
-        // So few requests have no meaningful rate or percentile.
-        let requests = quantity(during.requests.completed, "requests");
-        return format!(
-            "in the next {}, {requests} completed and none failed",
-            time(during.duration)
-        );
+        return few_requests(subject);
+    }
+    if let Some(earlier) = much_lower_earlier_p99(subject) {
+        return format!("{}. Before, its p99 was {}", steady_state(subject), time(earlier));
     }
     match subject.kind {
         ActionKind::Load | ActionKind::Request => steady_state(subject),
         ActionKind::Fault => format!("{}: {}", no_failures(subject), steady_state(subject)),
         _ => format!("clients noticed no clear change: {}", steady_state(subject)),
+    }
+}
+
+/// A doubled p99 may be chance and is no finding, but the sentence must not deny it either.
+fn much_lower_earlier_p99(subject: &Subject<'_>) -> Option<Duration> {
+    let (old, new) = (subject.effect.before.traffic.p99?, subject.effect.after.traffic.p99?);
+    (new.0 > 2 * old.0).then_some(old)
+}
+
+/// Counts requests that are too few for a rate or percentile, and points out a collapse.
+fn few_requests(subject: &Subject<'_>) -> String {
+    const COLLAPSE_FACTOR: u64 = 5;
+    let (usual, during) = (subject.effect.before.traffic.throughput(), subject.effect.during);
+    let completed = during.requests.completed;
+    let (period, requests) = (time(during.duration), quantity(completed, "requests"));
+    if subject.kind == ActionKind::Fault && during.per_second(completed * COLLAPSE_FACTOR) < usual {
+        format!("in the next {period}, only {requests} completed, down from {}", rate(usual))
+    } else {
+        format!("in the next {period}, {requests} completed and none failed")
     }
 }
 
@@ -72,17 +89,33 @@ fn silence(subject: &Subject<'_>) -> String {
         before.requests == RequestCounts::default() && !is_stalled && !was_troubled(subject);
     let is_idle =
         during.requests == RequestCounts::default() && (was_idle || has_load_ended(subject));
+    let is_between_arrivals = during.duration < MIN_PERIOD
+        && during.offered.is_some()
+        && subject.kind != ActionKind::Load;
     match redundancy(subject) {
-        _ if !is_idle => format!("no request completed in the next {period}"),
+        _ if subject.is_bank() && !is_idle => format!("no transfer committed in the next {period}"),
+        _ if !is_idle || is_between_arrivals => {
+            format!("no request completed in the next {period}")
+        }
         Some(reason) => format!("no request was affected: {reason}"),
-        None if subject.kind == ActionKind::Request => {
+        None if subject.kind == ActionKind::Request || subject.is_bank() => {
             format!("no transfer finished in the next {period}")
         }
         None if subject.kind == ActionKind::Load && has_load_ended(subject) => {
             "the clients sent no more requests".into()
         }
+        None if subject.action.effects.iter().any(has_lost_writes) => "no write was lost".into(),
+        // An open transaction is counted only once it ends.
+        None if subject.is_lab("database") => {
+            format!("no transaction committed in the next {period}")
+        }
         None => "there was no traffic at the time".into(),
     }
+}
+
+/// A loss is a finding, so in a sentence without findings it can only be another cluster's.
+fn has_lost_writes(effect: &ActionEffect) -> bool {
+    effect.after.data.lost_writes > effect.before.data.lost_writes
 }
 
 /// A placement analysis serves no requests, so only the owners of keys can change.

@@ -111,11 +111,25 @@ pub(super) fn unavailable(subject: &Subject<'_>) -> Option<Finding> {
         return None;
     }
     if let Some(keys) = growth(subject, |data| data.unavailable_keys) {
-        return Some(Finding::harm(format!("{} became unavailable", quantity(keys, "keys"))));
+        // A key whose latest write is lost also counts as unavailable, and has been reported.
+        let are_lost = growth(subject, |data| data.lost_writes) == Some(keys);
+        return (!are_lost)
+            .then(|| Finding::harm(format!("{} became unavailable", quantity(keys, "keys"))));
     }
-    let restored = effect.before.data.unavailable_keys - effect.after.data.unavailable_keys;
-    (restored > 0 && subject.kind == ActionKind::Cure)
-        .then(|| Finding::help(format!("{} became available again", quantity(restored, "keys"))))
+    let remaining = effect.after.data.unavailable_keys;
+    let restored = effect.before.data.unavailable_keys - remaining;
+    if restored == 0 || subject.kind != ActionKind::Cure {
+        return None;
+    }
+    Some(if effect.before.data.lost_writes > 0 && remaining > restored {
+        // The few lost keys that clients have since overwritten are no recovery.
+        Finding::harm(format!("{} still unavailable", count_was(remaining, "keys")))
+    } else if effect.after.traffic.requests.failed > 0 {
+        // The ledger knows who holds a key, but not whether that machine serves it.
+        Finding::neutral(format!("{} on a running machine again", count_was(restored, "keys")))
+    } else {
+        Finding::help(format!("{} became available again", quantity(restored, "keys")))
+    })
 }
 
 /// Tells stale reads that began with the action from those that went on or stopped.

@@ -147,7 +147,28 @@ fn answers(session: &Session, executed: &ExecutedCommand, sent_at: Time, now: Ti
         .answers
         .iter()
         .map(|(cluster, answer)| (*cluster, describe_answer(executed, answer, sent_at)));
-    compare_clusters(session, &described.collect())
+    let mut finding = compare_clusters(session, &described.collect());
+    if has_read_siblings(session, executed, sent_at) {
+        finding.text.push_str(" That is only one of the siblings that it returned.");
+    }
+    finding
+}
+
+/// Whether a quorum read returned concurrent values, of which its outcome holds just one.
+fn has_read_siblings(session: &Session, executed: &ExecutedCommand, sent_at: Time) -> bool {
+    const MAX_SCANNED_EVENTS: u32 = 200;
+    let Command::Get { key, .. } = &*executed.command else { return false };
+    let Some(answer) = executed.answers.get(&0) else { return false };
+    let is_quorum =
+        matches!(&session.scenario().clusters[..], [only] if only.keyword() == "quorum");
+    let has_value = matches!(answer.result, AnswerResult::KeyValue(Outcome::Found(_)));
+    if !(is_quorum && has_value && session.trace().is_cached(sent_at, answer.at)) {
+        return false;
+    }
+    let first = session.seq_after(sent_at);
+    let count = session.seq_after(answer.at).saturating_sub(first).min(MAX_SCANNED_EVENTS);
+    let (events, read) = (session.events(first, count), format!("read of {key} returns"));
+    events.iter().any(|event| event.kind == "siblings" && event.text.contains(&read))
 }
 
 fn describe_answer(executed: &ExecutedCommand, answer: &Answer, sent_at: Time) -> Finding {

@@ -308,7 +308,13 @@ impl Namer<'_> {
 
     fn partition(&self, left: &[String], right: &[String]) -> Phrase {
         let (near, far) = if left.is_empty() { (right, left) } else { (left, right) };
-        let rest = if far.is_empty() { String::new() } else { format!(" from {}", self.side(far)) };
+        // In `partition leader | n1 n2 n3`, the leader is not cut off from itself.
+        let targets = &self.executed.targets;
+        let near_nodes = Vec::from_iter(near.iter().filter_map(|name| targets.get(name)));
+        let mut far = far.to_vec();
+        far.retain(|name| targets.get(name).is_none_or(|nodes| !near_nodes.contains(&nodes)));
+        let rest =
+            if far.is_empty() { String::new() } else { format!(" from {}", self.side(&far)) };
         Phrase::with_rest(Fault, "cut off", &self.side(near), &rest)
     }
 

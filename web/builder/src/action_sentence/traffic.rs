@@ -10,7 +10,7 @@ use super::leaders::{longest_outage, shards_led};
 use super::{ActionKind, Finding, Subject, targets, time};
 use shardlab_layout::unit::{self, quantity};
 use shardlab_runtime::lab::RequestCounts;
-use shardlab_runtime::session::{Duration, MachineLoad, Role, TrafficPeriod};
+use shardlab_runtime::session::{Duration, MachineLoad, Role, Time, TrafficPeriod};
 
 /// Rates and percentiles are not compared over shorter periods.
 pub(super) const MIN_PERIOD: Duration = Duration::millis(900);
@@ -24,6 +24,8 @@ const MIN_TAIL_SAMPLES: u64 = 100;
 /// the first factor, or by the second together with the median.
 const TAIL_ONLY_FACTOR: f64 = 4.0;
 const WITH_MEDIAN_FACTOR: f64 = 1.6;
+/// A spike in latency is over once the strip has stayed far below it for this long.
+const SETTLING_PERIOD: Duration = Duration::seconds(1);
 
 /// `48/s`.
 pub(super) fn rate(per_second: f64) -> String {
@@ -167,9 +169,14 @@ pub(super) fn failures(subject: &Subject<'_>) -> Option<Finding> {
     if was_troubled(subject) && !is_first_outage {
         return failure_trend(subject);
     }
-    let RequestCounts { failed, timed_out, .. } = effect.during.requests;
+    let RequestCounts { completed, failed, timed_out, .. } = effect.during.requests;
     let verb = if timed_out == failed { "timed out" } else { "failed" };
-    (failed > 0).then(|| Finding::harm(format!("{} {verb}", quantity(failed, "requests"))))
+    let commits = if subject.is_bank() && subject.kind == ActionKind::Request && completed > 0 {
+        format!(" and {} committed", quantity(completed, "transfers"))
+    } else {
+        String::new()
+    };
+    (failed > 0).then(|| Finding::harm(format!("{} {verb}{commits}", subject.count_failed())))
 }
 
 fn failure_trend(subject: &Subject<'_>) -> Option<Finding> {
@@ -247,7 +254,33 @@ pub(super) fn retries(subject: &Subject<'_>) -> Option<Finding> {
 }
 
 pub(super) fn latency(subject: &Subject<'_>) -> Option<Finding> {
-    lasting_latency_change(subject).or_else(|| stall(subject))
+    lasting_latency_change(subject).or_else(|| late_recovery(subject)).or_else(|| stall(subject))
+}
+
+/// The strip's highest p99 just before `end`, if `period` owes its own to a spike that had passed.
+fn settled_p99(subject: &Subject<'_>, period: &TrafficPeriod, end: Time) -> Option<Duration> {
+    let spike = period.p99?;
+    if period.duration <= SETTLING_PERIOD || ratio(spike, period.p50?) < TAIL_ONLY_FACTOR {
+        return None;
+    }
+    let buckets = subject.session.activity(subject.cluster, end - SETTLING_PERIOD, end).buckets;
+    let completed: u64 = buckets.iter().map(|bucket| bucket.completed).sum();
+    let peak = buckets.iter().filter_map(|bucket| bucket.p99).max()?;
+    (completed >= MIN_LATENCY_SAMPLES && ratio(spike, peak) >= TAIL_ONLY_FACTOR).then_some(peak)
+}
+
+/// A cure has worked, although the last requests that the fault delayed dominate the window's p99.
+fn late_recovery(subject: &Subject<'_>) -> Option<Finding> {
+    if subject.kind != ActionKind::Cure {
+        return None;
+    }
+    let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);
+    let new = settled_p99(subject, after, subject.action.until)?;
+    let old = settled_p99(subject, before, subject.action.at).or(before.p99)?;
+    (ratio(old, new) >= TAIL_ONLY_FACTOR).then(|| {
+        let period = name_period(subject, SETTLING_PERIOD);
+        Finding::help(format!("p99 fell from {} to at most {} {period}", time(old), time(new)))
+    })
 }
 
 fn ratio(later: Duration, earlier: Duration) -> f64 {
@@ -261,8 +294,12 @@ fn lasting_latency_change(subject: &Subject<'_>) -> Option<Finding> {
     {
         return None;
     }
-    let (old, new) = (before.p99?, after.p99?);
+    let (mut old, new) = (before.p99?, after.p99?);
     let is_worse = new > old;
+    if !is_worse {
+        // An action gets no credit for a recovery that preceded it.
+        old = settled_p99(subject, before, subject.action.at).unwrap_or(old);
+    }
     let factor =
         |later, earlier| if is_worse { ratio(later, earlier) } else { ratio(earlier, later) };
     let (tail, median) = (factor(new, old), factor(after.p50?, before.p50?));
@@ -277,20 +314,16 @@ fn lasting_latency_change(subject: &Subject<'_>) -> Option<Finding> {
         return None;
     }
     let verb = if is_worse { "rose" } else { "fell" };
-    // A saturated machine's queue can grow on after the window, so the figure is not its peak.
-    let may_rise_further = is_worse && saturated(after).is_some() && !subject.action.is_measuring;
-    let reached = if may_rise_further {
-        format!("{} in the first {}", time(new), time(subject.effect.during.duration))
-    } else {
-        time(new)
-    };
-    let text = format!("p99 {verb} from {} to {reached} {}", time(old), final_period(subject));
+    let text = format!("p99 {verb} from {} to {} {}", time(old), time(new), final_period(subject));
     if is_worse { blame(subject, text) } else { credit(subject, text) }
 }
 
 /// Names the end of the window, over which a p99 is taken. The strip may show a higher peak.
 pub(super) fn final_period(subject: &Subject<'_>) -> String {
-    let length = subject.effect.after.traffic.duration;
+    name_period(subject, subject.effect.after.traffic.duration)
+}
+
+fn name_period(subject: &Subject<'_>, length: Duration) -> String {
     if subject.action.is_measuring {
         return format!("(over the last {})", time(length));
     }

@@ -28,6 +28,7 @@ use shardlab_lab_shards::usage::usage_view;
 use shardlab_lab_shards::{Process, view_model};
 use shardlab_layout::comparison_spec::{ComparisonSpec, MetricColumn, REQUEST_COMPARISON};
 use shardlab_layout::picture::model::ClusterModel;
+use shardlab_layout::wording::readable;
 use shardlab_ui::lab::{LabUi, Panel};
 use shardlab_ui::picture::{ClusterPicture, Picture, delivered_flows};
 use shardlab_ui::player::Player;
@@ -93,7 +94,7 @@ const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
         MetricColumn { metric: "p99", header: "p99" },
         MetricColumn { metric: "throughput", header: "throughput" },
         MetricColumn { metric: "shard-bytes", header: "copied" },
-        MetricColumn { metric: "wrong-shard-errors", header: "rejected" },
+        MetricColumn { metric: "wrong-shard-errors", header: "rejected attempts" },
     ],
     // Migrations can be compared even without client traffic.
     applies_without_workload: true,
@@ -132,9 +133,11 @@ fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoVi
     };
     let reasons = move || {
         let reasons = store.read().as_ref()?.balancer_idle_reasons.clone();
-        (!reasons.is_empty()).then(|| view! {
+        let notes: Vec<String> =
+            reasons.iter().map(|reason| format!("Balancer: {}.", readable(reason))).collect();
+        (!notes.is_empty()).then(|| view! {
             <ul class="reasons" aria-label="Reasons for not rebalancing" data-role="shards-reasons">
-                {reasons.into_iter().map(|reason| view! { <li>{reason}</li> }).collect_view()}
+                {notes.into_iter().map(|note| view! { <li>{note}</li> }).collect_view()}
             </ul>
         })
     };

@@ -46,12 +46,15 @@ impl Namer<'_> {
             Command::Merge { key, .. } => {
                 Phrase::with_rest(Topology, "merged", "two ranges", &format!(" at {key}"))
             }
-            Command::Move { key, destination, .. } => Phrase::with_rest(
-                Topology,
-                "reassigned",
-                &readable(key),
-                &format!(" to {}", readable(destination)),
-            ),
+            Command::Move { key, destination, .. } => {
+                // A key keeps its case, even at the start of a title.
+                let (key, destination) = (readable(key), readable(destination));
+                Phrase {
+                    kind: Topology,
+                    active: format!("reassigned {key} to {destination}"),
+                    narrated: format!("{key} reassigned to {destination}"),
+                }
+            }
             Command::Get { client, key } => request(client, format!("read {key}")),
             Command::Put { client, key, value } => {
                 request(client, format!("wrote {key} = {value}"))
@@ -122,12 +125,8 @@ impl Namer<'_> {
             "remove-part" => Phrase::new(Setting, "removed", &part),
             "change-part" => Phrase::new(Setting, "changed", &part),
             "drain" => Phrase::new(Topology, "drained", &arguments),
-            "members" | "learner" | "transfer" => Phrase::quoted(Topology, source.trim_end()),
             "audit" => Phrase::new(Request, "audited", "the accounts"),
-            "pay" => Phrase::quoted(Request, source.trim_end()),
-            "repair" | "resolve" => Phrase::quoted(Cure, source.trim_end()),
-            "edit" | "campaign" => Phrase::quoted(Fault, source.trim_end()),
-            _ => Phrase::quoted(Setting, source.trim_end()),
+            _ => protocol_phrase(source.trim_end()),
         }
     }
 
@@ -136,6 +135,37 @@ impl Namer<'_> {
         let words = source_line(self.session, self.executed).unwrap_or_default().split_whitespace();
         let rest = words.skip_while(|other| *other != word).skip(1);
         rest.take_while(|other| !other.starts_with('#')).collect::<Vec<_>>().join(" ")
+    }
+}
+
+/// Words a command to Raft or to a bank as a request, because the protocol may not fulfill it.
+fn protocol_phrase(source: &str) -> Phrase {
+    let requested = |kind, noun: &str, rest: &str| Phrase {
+        active: format!("requested a {noun}{rest}"),
+        ..Phrase::with_rest(kind, "requested", noun, rest)
+    };
+    let words = Vec::from_iter(source.split([' ', ',']).filter(|word| !word.is_empty()));
+    match words.as_slice() {
+        ["members", nodes @ ..] if !nodes.is_empty() => {
+            requested(Topology, "new membership", &format!(": {}", nodes.join(", ")))
+        }
+        ["transfer", "leader", "to", node] => {
+            requested(Topology, &format!("handover to {node}"), "")
+        }
+        ["campaign", node] => Phrase::with_rest(Fault, "told", node, " to start an election"),
+        ["resolve", node, outcome] => {
+            Phrase::with_rest(Cure, "told", node, &format!(" to {outcome}"))
+        }
+        ["pay", amount, "from", payers @ .., "to", payee] => {
+            let noun = if payers.len() == 1 { "account" } else { "accounts" };
+            let details = format!(": {amount} from {noun} {} to {payee}", payers.join(" and "));
+            requested(Request, "transfer", &details)
+        }
+        ["members" | "learner" | "transfer", ..] => Phrase::quoted(Topology, source),
+        ["pay", ..] => Phrase::quoted(Request, source),
+        ["repair" | "resolve", ..] => Phrase::quoted(Cure, source),
+        ["edit" | "campaign", ..] => Phrase::quoted(Fault, source),
+        _ => Phrase::quoted(Setting, source),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use super::{RAFT, SHARDS, SMALL_MACHINE, assert_says, count, events, report, run, seconds};
 use shardlab::session::Time;
-use shardlab_builder::action_sentence::ActionKind;
+use shardlab_builder::action_sentence::{ActionKind, Voice, reports};
 
 #[test]
 fn a_command_without_effect_does_not_cut_a_measurement_short() {
@@ -106,4 +106,43 @@ fn a_crash_reports_the_commit_that_its_restart_finds_missing() {
 fn a_p99_names_its_period() {
     let session = run(SMALL_MACHINE, "at 3s change-traffic c: 41/s\nat 6s crash n1\nend 7s");
     assert_says(&report(&session, 0), "s before 6.00 s)");
+}
+
+#[test]
+fn a_cure_gets_credit_only_for_a_recovery_that_follows_it() {
+    let hints = run(include_str!("../../../../../static/scenarios/quorum/quorum-hints.lab"), "");
+    assert_says(&report(&hints, 1), "p99 fell");
+    let lease = run(include_str!("../../../../../static/scenarios/raft/reads-lease.lab"), "");
+    assert_says(&report(&lease, 2), "n1 came back as a follower");
+}
+
+#[test]
+fn a_count_that_clusters_share_names_them() {
+    let session =
+        run(include_str!("../../../../../static/scenarios/raft/load-closed-loop.lab"), "");
+    assert_says(&report(&session, 1), "open and closed alike: ");
+}
+
+#[test]
+fn a_transfer_that_commits_on_a_retry_is_no_failed_request() {
+    let session =
+        run(include_str!("../../../../../static/scenarios/commit/commit-in-doubt.lab"), "");
+    let transfer = reports(&session, Voice::Narrator).pop().unwrap();
+    assert_eq!(transfer.title, "Transfer requested: 30 from account 1 to 2");
+    assert_says(&transfer, "1 attempt failed and 1 transfer committed");
+}
+
+#[test]
+fn a_leader_is_not_cut_off_from_itself() {
+    let title = report(&run(RAFT, "at 2s partition leader | n1 n2 n3\nend 3s"), 0).title;
+    assert_eq!(["n1", "n2", "n3"].map(|node| title.matches(node).count()), [1; 3], "{title}");
+}
+
+#[test]
+fn only_a_read_of_concurrent_values_mentions_siblings() {
+    let session =
+        run(include_str!("../../../../../static/scenarios/quorum/quorum-siblings.lab"), "");
+    let mut reads = reports(&session, Voice::Narrator);
+    reads.retain(|read| read.sentence.contains("siblings"));
+    assert_eq!(Vec::from_iter(reads.iter().map(|read| read.at)), [seconds(8)]);
 }
