@@ -142,7 +142,10 @@ impl Plot {
         }
         if !self.bands.is_empty() {
             let bands: Vec<String> = self.bands.iter().map(format_band).collect();
-            legend += &format!("; expected over the whole run: {}", bands.join(", "));
+            // A sweep also tries values for which the expectation was not written.
+            let label =
+                if self.x_axis.title == "time" { "expected over the whole run" } else { "shaded" };
+            legend += &format!("; {label}: {}", bands.join(", "));
         }
         legend
     }

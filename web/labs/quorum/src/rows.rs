@@ -42,6 +42,7 @@ impl<'s> Row<'s> {
             Self::Write(set) | Self::Read(set) if set.value.is_none() => "quorum-failed",
             Self::Write(_) => "quorum-write",
             Self::Read(_) if story.has_missed_write() => "quorum-stale",
+            Self::Read(_) if story.is_write_superseded() => "quorum-failed",
             Self::Read(_) => "quorum-read",
             Self::Present => "quorum-present",
         }
@@ -92,8 +93,7 @@ fn wordings<const N: usize>(texts: [&str; N]) -> Vec<String> {
 }
 
 fn time_wordings(story: &Story, at: Option<Time>) -> Vec<String> {
-    let time = at.map(|at| story.elapsed(at));
-    time.map_or_else(Vec::new, |time| vec![format!("at {time}"), time])
+    at.into_iter().map(|at| story.elapsed(at)).collect()
 }
 
 fn write_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell> {
@@ -105,8 +105,11 @@ fn write_cell(story: &Story, set: &QuorumSet, node: &Participant) -> Option<Cell
             return None;
         }
         wordings(["took a hint", "hint"])
+    } else if is_counted && set.value == Some(ValueView::Deleted) {
+        wordings(["✓ deleted", "✓"])
     } else if is_counted {
-        wordings([&format!("✓ stored {value}"), &format!("✓ {value}"), &value, "✓"])
+        let verb = if story.is_write_superseded() { "received" } else { "stored" };
+        wordings([&format!("✓ {verb} {value}"), &format!("✓ {value}"), &value, "✓"])
     } else if story.got_write_later(node) {
         wordings([&format!("got {value} later"), &format!("{value} later"), "later"])
     } else if node.write_arrived_at.is_some() {
@@ -141,6 +144,11 @@ fn present_cell(story: &Story, node: &Participant) -> Cell {
         ("uncounted", ["not a replica", ""])
     } else if !node.is_replica {
         ("present", ["kept as a hint", "hint"])
+    } else if node.is_up_to_date && story.holds_stale_value(node) {
+        // No replica has anything newer, so the acknowledged write is gone from all of them.
+        ("behind", ["old value", "old"])
+    } else if node.is_up_to_date && story.is_write_superseded() {
+        ("present", ["highest version", ""])
     } else if node.is_up_to_date {
         ("present", ["up to date", ""])
     } else {

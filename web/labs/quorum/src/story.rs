@@ -64,12 +64,13 @@ impl Story {
         versions.collect()
     }
 
-    /// The time from the start of the first request until `at`.
+    /// The time from the start of the first request until `at`. The plus sign distinguishes it from
+    /// the times of the run.
     pub(crate) fn elapsed(&self, at: Time) -> String {
         let first = self.sets.write.as_ref().or(self.sets.read.as_ref());
         match first.map_or(0, |set| at.since(set.started_at).0) {
-            micros @ ..1_000_000 => format!("{} ms", (micros + 500) / 1_000),
-            micros => unit::time(micros as f64),
+            micros @ ..999_500 => format!("+{} ms", (micros + 500) / 1_000),
+            micros => format!("+{}", unit::time(micros.max(1_000_000) as f64)),
         }
     }
 
@@ -116,7 +117,12 @@ impl Story {
         })?;
         let reader = readers
             .max_by_key(|node| (self.is_in_both_sets(node), node.read_arrived_at.map(|at| at.0)))?;
-        let value = self.name(write.as_ref()?.value.as_ref()?);
+        let written = write.as_ref()?.value.as_ref()?;
+        let (verb, value) = match written {
+            ValueView::Deleted => ("applies", "the delete".to_owned()),
+            _ if self.is_write_superseded() => ("receives", self.name(written)),
+            _ => ("stores", self.name(written)),
+        };
         let answer =
             self.answer(reader).map_or_else(|| "the read".to_owned(), |answer| self.name(answer));
         let (writer_name, reader_name) = (short_name(&writer.name), short_name(&reader.name));
@@ -124,7 +130,7 @@ impl Story {
             |at: Time, tone: Tone, text: String| Moment { at, note: Note::new(tone, text) };
         let tone = if self.has_missed_write() { Tone::Fault } else { Tone::Neutral };
         let mut moments = vec![
-            moment(writer.write_arrived_at?, Tone::Moved, format!("{writer_name} stores {value}")),
+            moment(writer.write_arrived_at?, Tone::Moved, format!("{writer_name} {verb} {value}")),
             moment(reader.read_arrived_at?, tone, format!("{reader_name} answers {answer}")),
         ];
         if let Some(at) = reader.write_arrived_at
@@ -163,7 +169,9 @@ impl Story {
     pub(crate) fn rule(&self) -> String {
         let QuorumSetsView { write_quorum, read_quorum, replicas, .. } = self.sets;
         let sign = if self.must_overlap() { '>' } else { '≤' };
-        let mut rule = format!("W + R = {write_quorum} + {read_quorum} {sign} {replicas}");
+        let mut requests = self.sets.write.iter().chain(&self.sets.read);
+        let scope = if requests.any(|set| set.level.is_some()) { "Default: " } else { "" };
+        let mut rule = format!("{scope}W + R = {write_quorum} + {read_quorum} {sign} {replicas}");
         let reads = &self.sets.recent_reads;
         let count = |wanted: ReadResult| reads.iter().filter(|result| **result == wanted).count();
         // An attempt without a quorum is retried, so counting it would overstate the failures.
@@ -183,6 +191,25 @@ impl Story {
             |set: &Option<QuorumSet>| set.as_ref().is_some_and(|set| set.value.is_some());
         let is_scripted_miss = !sets.is_busy && !sets.read_covers_write;
         sets.is_stale || (is_scripted_miss && succeeded(&sets.write) && succeeded(&sets.read))
+    }
+
+    /// Whether the read's replicas knew of a scripted write, but preferred another value. With skewed
+    /// clocks, the winner may be an earlier write.
+    pub(crate) fn is_write_superseded(&self) -> bool {
+        let written = self.sets.write.as_ref().and_then(|set| set.value.as_ref());
+        let returned = self.sets.read.as_ref().and_then(|set| set.value.as_ref());
+        let (Some(ValueView::Text(written)), Some(ValueView::Text(siblings))) = (written, returned)
+        else {
+            return false;
+        };
+        self.sets.read_covers_write && !siblings.contains(written.as_str())
+    }
+
+    /// Whether `node` still stores the value that a read returned in place of the write.
+    pub(crate) fn holds_stale_value(&self, node: &Participant) -> bool {
+        let returned = self.sets.read.as_ref().and_then(|set| set.value.as_ref());
+        // An absent record may be a later delete whose tombstone was purged.
+        self.sets.is_stale && node.stored != ValueView::Absent && returned == Some(&node.stored)
     }
 
     fn names(&self, is_wanted: impl Fn(&Participant) -> bool) -> String {
@@ -257,6 +284,8 @@ impl Story {
                 "so the read found the write"
             } else if matches!(read.value, Some(ValueView::Generated { .. })) {
                 "so the read found the write or one with a later timestamp"
+            } else if self.is_write_superseded() {
+                "but another write won with a higher version"
             } else {
                 "and another write has competed with this one"
             };
@@ -293,6 +322,28 @@ mod tests {
     }
 
     #[test]
+    fn sibling_is_not_superseded() {
+        for (returned, expected) in [("first", true), ("first | second", false)] {
+            let [write, read] = ["second", returned].map(|text| {
+                Some(QuorumSet {
+                    members: Vec::new(),
+                    value: Some(ValueView::Text(text.to_owned())),
+                    level: None,
+                    client: NodeId(0),
+                    started_at: Time::ZERO,
+                })
+            });
+            let sets = QuorumSetsView {
+                write,
+                read,
+                read_covers_write: true,
+                ..QuorumSetsView::default()
+            };
+            assert_eq!(Story::new(sets, false).is_write_superseded(), expected);
+        }
+    }
+
+    #[test]
     fn overlap_is_credited_to_the_shared_machine() {
         let value = ValueView::Generated { version: 1 };
         let set = |members: [u32; 2], micros: u64| QuorumSet {
@@ -324,5 +375,9 @@ mod tests {
         assert_eq!(story.moments().unwrap()[1].note.text, "n2 answers v1");
         assert!(!story.got_write_later(&story.sets.nodes[2]));
         assert!(story.outcome().text.contains("even an immediate read"));
+        assert_eq!(story.elapsed(Time(27_000)), "+27 ms");
+        assert!(!story.holds_stale_value(&story.sets.nodes[0]));
+        let stale = Story::new(QuorumSetsView { is_stale: true, ..story.sets }, false);
+        assert!(stale.holds_stale_value(&stale.sets.nodes[0]));
     }
 }

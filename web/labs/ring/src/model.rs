@@ -4,6 +4,8 @@
 //! the stored data. Every count and share here is therefore of *copies*, so that they agree with
 //! each other and with the rule that a join moves 1/N of the data.
 
+use std::collections::BTreeMap;
+
 use shardlab_lab_ring::view_model::{MigrationView, latest_migration};
 use shardlab_layout::picture::model::{Note, Tone};
 use shardlab_layout::unit;
@@ -85,7 +87,10 @@ impl RingModel {
         Some(Self {
             name: state.name.clone(),
             is_compared: snapshot.clusters.len() > 1,
-            titles: titles(state),
+            titles: titles(
+                state,
+                nodes.iter().any(|node| node.key_space_ppm > 0 && node.weight != 100),
+            ),
             explanation: explanation(state, modulus),
             modulus,
             replicas: u64::from(state.replicas).min(member_count as u64).max(1),
@@ -146,7 +151,9 @@ impl RingModel {
             summary(Tone::Moved, unit::percent(moved as f64 / total as f64), lines)
         } else {
             let mut lines = vec![if self.live_keys == 1 { "key" } else { "keys" }.to_owned()];
-            lines.extend((self.replicas > 1).then(|| format!("{} copies of each", self.replicas)));
+            lines.extend(
+                (self.replicas > 1).then(|| format!("replication factor {}", self.replicas)),
+            );
             lines.extend(self.activity.clone());
             summary(Tone::Neutral, count(self.live_keys), lines)
         }
@@ -155,7 +162,9 @@ impl RingModel {
 
 impl Machine {
     fn new(node: &NodeSnapshot, migration: &MigrationView) -> Self {
-        let is_new = migration.joiners.contains(&node.id);
+        // An interrupted join leaves the machine outside the cluster.
+        let is_new =
+            migration.joiners.contains(&node.id) && node.member_status != MemberStatus::NonMember;
         let note = |tone, text: &str| Some(Note::new(tone, text.to_owned()));
         let status = match node.member_status {
             MemberStatus::Joining => note(Tone::Moved, "joining"),
@@ -204,14 +213,30 @@ fn transfers(migration: &MigrationView, snapshot: &Snapshot) -> Vec<Transfer> {
     transfers
 }
 
-fn titles(state: &ClusterSnapshot) -> Vec<String> {
+/// The number of slots of each machine that owns any. Empty under other strategies.
+fn slot_counts(state: &ClusterSnapshot) -> Vec<u64> {
+    let mut counts: BTreeMap<u32, u64> = BTreeMap::new();
+    if state.strategy == "slots" {
+        for run in &state.slot_runs {
+            *counts.entry(run.owner.0).or_default() += u64::from(run.length);
+        }
+    }
+    counts.into_values().collect()
+}
+
+fn titles(state: &ClusterSnapshot, is_weighted: bool) -> Vec<String> {
     let mut heading = strategy_heading(&state.strategy);
     if !state.name.is_empty() && state.name != state.strategy {
         heading = format!("{} · {heading}", state.name);
     }
     let mut titles = Vec::new();
+    let slot_count: u64 = slot_counts(state).iter().sum();
+    if slot_count > 0 {
+        titles.push(format!("{heading}: {}", unit::quantity(slot_count, "shards")));
+    }
     if state.vnodes > 1 {
-        titles.push(format!("{heading} with {} virtual nodes per machine", state.vnodes));
+        let basis = if is_weighted { "unit of weight" } else { "machine" };
+        titles.push(format!("{heading} with {} virtual nodes per {basis}", state.vnodes));
         titles.push(format!("{heading}, {} virtual nodes", state.vnodes));
     }
     titles.extend([heading, state.name.clone()]);
@@ -219,7 +244,16 @@ fn titles(state: &ClusterSnapshot) -> Vec<String> {
 }
 
 fn explanation(state: &ClusterSnapshot, modulus: Option<usize>) -> String {
-    if let Some(modulus) = modulus {
+    let slots = slot_counts(state);
+    if let Some((&fewest, &most)) = slots.iter().min().zip(slots.iter().max()) {
+        let from = if fewest == most {
+            String::new()
+        } else {
+            format!("{} to ", unit::count(fewest as f64))
+        };
+        let owned = unit::quantity(most, "shards");
+        format!("An arc is a run of whole shards. Each owner has {from}{owned}.")
+    } else if let Some(modulus) = modulus {
         format!("A key belongs to the machine at position hash(key) mod {modulus}.")
     } else if state.ring_points.is_empty() {
         "The circle stands for all keys. An arc has the color of the machine that owns it."

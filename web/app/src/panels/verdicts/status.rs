@@ -102,15 +102,16 @@ pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
         player.read(|session| past_prefix(player, session, &all))
     });
     let is_violated = move || !violations.with(Vec::is_empty);
-    let class = move || match prefix.get() {
-        Some(_) => "check-status past",
-        None if is_violated() => "check-status fault",
-        None => "check-status good",
+    // `prefix` derives from `violations`, so reading it first could miss a new violation.
+    let class = move || match (is_violated(), prefix.get()) {
+        (_, Some(_)) => "check-status past",
+        (true, None) => "check-status fault",
+        (false, None) => "check-status good",
     };
-    let symbol = move || match prefix.get() {
-        Some(_) => "–",
-        None if is_violated() => "✗",
-        None => "✓",
+    let symbol = move || match (is_violated(), prefix.get()) {
+        (_, Some(_)) => "–",
+        (true, None) => "✗",
+        (false, None) => "✓",
     };
     let open = move |_| {
         let all = violations.get_untracked();
