@@ -130,7 +130,9 @@ impl<'m> Replica<'m> {
             Role::Deposed => first_fitting(&["☆ old leader", "☆"], room),
             Role::Follower => first_fitting(&["follower"], room),
             Role::Offline if self.was_leader => {
-                first_fitting(&["☆ was leader", "was ☆", "☆"], room)
+                let star_fits = room >= 1.2 * text_width("☆ was leader");
+                let longest = if star_fits { "☆ was leader" } else { "was leader" };
+                first_fitting(&[longest, "was ☆", "☆"], room)
             }
             Role::Offline => first_fitting(&["unreachable", "down", "×"], room),
             Role::Incoming => {

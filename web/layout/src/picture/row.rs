@@ -57,11 +57,10 @@ impl LabelArea {
         self.frame.width - if self.lines == 1 { NAME_WIDTH } else { 0.0 }
     }
 
-    /// The text or its first clause, or else a count without its noun. Words are never cut.
+    /// The text or its main part, or else a count without its noun. Words are never cut.
     fn fit(&self, text: &str) -> String {
-        let first_clause = text.split(", ").next().unwrap_or_default();
         let count = ["rows", "keys", "accounts"].iter().find_map(|noun| text.strip_suffix(noun));
-        first_fitting(&[text, first_clause, count.unwrap_or_default().trim()], self.note_width())
+        first_fitting(&[text, main_part(text), count.unwrap_or_default().trim()], self.note_width())
     }
 
     /// The lines below or beside the shard's name. A note that does not fit makes way for the next.
@@ -97,6 +96,15 @@ impl LabelArea {
             shapes.push(Shape::text(tone.class(), self.frame.x + indent, y, text));
         }
         shapes
+    }
+}
+
+/// The first clause of a note. A list, as in `country (de, fr)`, is kept whole and loses its name.
+fn main_part(text: &str) -> &str {
+    let first_clause = text.split(", ").next().unwrap_or_default();
+    match first_clause.find('(') {
+        Some(start) if !first_clause.contains(')') => text.split_at(start).1,
+        _ => first_clause,
     }
 }
 
@@ -149,4 +157,15 @@ pub(super) fn axis(shards: &[Shard], grid: &Grid) -> Vec<Shape> {
         ));
     }
     shapes
+}
+
+#[cfg(test)]
+mod tests {
+    use super::main_part;
+
+    #[test]
+    fn a_list_is_not_cut_at_its_comma() {
+        assert_eq!(main_part("country (de, fr)"), "(de, fr)");
+        assert_eq!(main_part("moved, 2 ms outage"), "moved");
+    }
 }

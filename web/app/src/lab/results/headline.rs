@@ -6,7 +6,8 @@
 //! 2. The violation that the scenario expects, since it exists to demonstrate that.
 //! 3. How the clusters differ in the metrics that the scenario's expectations mention. If 2 also
 //!    applies, both are shown.
-//! 4. The verdicts on the metrics that the scenario names as its evidence.
+//! 4. The verdicts on the metrics that the scenario names as its evidence. These replace 3 if
+//!    the evidence is about part of a cluster, because the totals would seem to contradict it.
 //! 5. The last caption, if there are too few requests for statistics.
 //! 6. The throughput and latency of the requests.
 //!
@@ -17,7 +18,7 @@ use leptos::prelude::*;
 
 use super::model::RunResults;
 use super::stats::request_stats_by_cluster;
-use crate::panels::evidence::claims_summary;
+use crate::panels::evidence::{claimed_metrics, claims_summary};
 use crate::panels::verdicts::{DesignHeadline, findings, is_design};
 use shardlab_layout::comparison_spec::SummaryInput;
 use shardlab_layout::{summary, unit};
@@ -34,6 +35,8 @@ struct RunStatus {
     /// Whether there is no end to wait for, because the run is complete or endless.
     is_ready: Memo<bool>,
     claims: Memo<Option<String>>,
+    /// Whether the evidence measures part of a cluster, as `commits(one.peak)` does.
+    has_narrow_claims: Memo<bool>,
 }
 
 impl RunStatus {
@@ -56,8 +59,14 @@ impl RunStatus {
             all_passed,
             is_ready,
             claims: player.watch_whole_run(claims_summary),
+            has_narrow_claims: player.watch_text(has_narrow_claims),
         }
     }
+}
+
+fn has_narrow_claims(session: &Session) -> bool {
+    claimed_metrics(session.scenario())
+        .any(|metric| metric.subject.as_deref().is_some_and(|subject| subject.contains('.')))
 }
 
 #[component]
@@ -115,7 +124,11 @@ fn choose_sentence(results: RunResults, status: RunStatus) -> String {
     match expected_violation {
         Some(violation) if has_expectation_summary => format!("{violation} {expectation_summary}"),
         Some(violation) => violation,
-        None if has_expectation_summary => expectation_summary,
+        None if has_expectation_summary => status
+            .claims
+            .get()
+            .filter(|_| status.has_narrow_claims.get())
+            .unwrap_or(expectation_summary),
         None => status.claims.get().unwrap_or_else(|| request_sentence(results, status)),
     }
 }
