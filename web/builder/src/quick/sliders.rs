@@ -96,7 +96,7 @@ fn with_shares(control: ControlView, options: impl Iterator<Item = String>) -> C
     options.dedup_by_key(|option| percentage(option).and_then(millionths));
     let stop = |option: &String| match percentage(option) {
         Some(percent) => Choice::new(option, &format!("{percent} % on one key")),
-        None => Choice::new(option, "none"),
+        None => Choice::new(option, "none added"),
     };
     ControlView { choices: options.iter().map(stop).collect(), ..control }
 }

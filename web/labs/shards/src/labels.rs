@@ -44,6 +44,20 @@ pub struct Status {
     pub text: String,
 }
 
+/// What a configuration changed, in the picture's terms. The picture labels shards but not groups,
+/// so a replica is named after its group's only shard. The balancer's justification is omitted,
+/// because the loads that it quotes are no longer those in the picture.
+fn describe_change(store: &ShardedStoreView, reason: &str) -> String {
+    let mut change = reason.split(": the busiest").next().unwrap_or(reason).to_owned();
+    for group in &store.groups {
+        if let [tile] = group.tiles.as_slice() {
+            let by_group = format!("replica of {} ", group.name);
+            change = change.replace(&by_group, &format!("replica of {} ", tile.shard));
+        }
+    }
+    readable(&change)
+}
+
 /// Describes the latest configuration, the rate limit and the shards that are unavailable.
 #[must_use]
 pub fn status(store: &ShardedStoreView) -> Status {
@@ -51,7 +65,7 @@ pub fn status(store: &ShardedStoreView) -> Status {
         return Status { class: "waiting", text: "The controller has no leader yet".to_owned() };
     };
     let mut text = if latest.epoch > 1 {
-        format!("Configuration {}: {}. ", latest.epoch, readable(&latest.reason))
+        format!("Configuration {}: {}. ", latest.epoch, describe_change(store, &latest.reason))
     } else {
         String::new()
     };
@@ -59,7 +73,8 @@ pub fn status(store: &ShardedStoreView) -> Status {
         text += &format!("Migrations are limited to {}/s per machine. ", unit::bytes(limit as f64));
     }
     if store.unavailable_shards.is_empty() {
-        text += &format!("Every {} is available.", shard_noun(store));
+        // An owner does not imply availability: dual writes block while their target is down.
+        text += &format!("Every {} has an owner.", shard_noun(store));
         Status { class: "good", text }
     } else {
         text += &match store.unavailable_shards.len() {
@@ -367,7 +382,9 @@ mod tests {
         session.seek(session.end());
         let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
         assert_eq!(title(&store), "1 range on 2 groups, stop-copy migration");
-        assert!(status(&store).text.ends_with("Every range is available."));
+        assert!(status(&store).text.ends_with("Every range has an owner."));
+        let reason = "move a replica of g1 from n1 to n8: the busiest node has load 163";
+        assert_eq!(describe_change(&store, reason), "move a replica of Shard 0 from n1 to n8");
         let label = |first: &str, next: &str| {
             key_range(&KeyRangeView { start: first.to_owned(), end: next.to_owned() })
         };

@@ -89,12 +89,15 @@ fn shards(store: &ShardedStoreView, usage: &UsageView, now: Time) -> Vec<Shard> 
         let incoming = migration.and_then(|migration| incoming_copy(store, migration));
         // While there are two copies, the reported size may be that of the unfinished one.
         let size = size(tile, usage).filter(|_| incoming.is_none());
+        // An awaited tile is chosen only if no group has the shard's data any more.
+        let is_lost = tile.role == ShardRole::Awaited;
+        let loss = is_lost.then(|| Note::new(Tone::Fault, "no data".to_owned()));
         Some(Shard {
             id: tile.shard.strip_prefix('s')?.parse().ok()?,
             group: Some(group),
             contents: key_range.into_iter().chain(size).collect(),
             status: migration.and_then(|migration| status(migration, now)),
-            details: Vec::new(),
+            details: loss.into_iter().collect(),
             requests_per_second: usage.ops_per_second.get(&tile.shard).copied().unwrap_or(0),
             incoming,
         })

@@ -160,6 +160,8 @@ impl Header<'_> {
         let name = self.node.label();
         let name = match name.trim_start_matches(char::is_alphabetic) {
             "" => shortened(name, room),
+            // Only the first nine numbers would fit, and they would run together.
+            _ if room < 13.0 => String::new(),
             number => first_fitting(&[name, number], room),
         };
         let status = self.status(room);
