@@ -46,6 +46,10 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
     if during.duration < MIN_PERIOD || recent < MIN_LATENCY_SAMPLES {
         return few_requests(subject);
     }
+    if has_idle_tail(subject) {
+        let requests = quantity(during.requests.completed, "requests");
+        return format!("{requests} completed before the load ended");
+    }
     if let Some(earlier) = much_lower_earlier_p99(subject) {
         return format!("{}. Before, its p99 was {}", steady_state(subject), time(earlier));
     }
@@ -54,6 +58,24 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         ActionKind::Fault => format!("{}: {}", no_failures(subject), steady_state(subject)),
         _ => format!("clients noticed no clear change: {}", steady_state(subject)),
     }
+}
+
+/// Whether a scripted load ran out within the window, whose final rate would then be too low.
+fn has_idle_tail(subject: &Subject<'_>) -> bool {
+    /// A gap in which fewer requests were due could be chance.
+    const MIN_MISSING_REQUESTS: f64 = 10.0;
+    let (action, during) = (subject.action, subject.effect.during);
+    if subject.session.is_endless() || subject.kind == ActionKind::Fault {
+        return false;
+    }
+    let buckets = subject.session.activity(subject.cluster, action.at, action.until).buckets;
+    let last_active =
+        buckets.iter().rfind(|bucket| bucket.completed > 0 || bucket.offered > Some(0));
+    buckets.iter().any(|bucket| bucket.offered.is_some())
+        && last_active.is_some_and(|bucket| {
+            let idle_seconds = action.until.0.saturating_sub(bucket.until.0) as f64 / 1e6;
+            idle_seconds * during.throughput() >= MIN_MISSING_REQUESTS
+        })
 }
 
 /// A doubled p99 may be chance and is no finding, but the sentence must not deny it either.

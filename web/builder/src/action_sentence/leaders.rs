@@ -197,7 +197,10 @@ fn isolated_leaders(subject: &Subject<'_>, outages: &[&LeaderOutage]) -> Option<
 fn missing_majority(subject: &Subject<'_>, group: &GroupStatus) -> Option<String> {
     let (running, total) = (later(subject, group)?.running_voters, group.voters.len());
     if total == 1 {
-        return Some(format!("there {} no other replica to take over", subject.tense("is", "was")));
+        return Some(format!(
+            "there {} no other voting replica to elect",
+            subject.tense("is", "was")
+        ));
     }
     let needed = total / 2 + 1;
     let survivors = if running == 0 { "none".to_owned() } else { format!("only {running}") };

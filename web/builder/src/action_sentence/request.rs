@@ -135,6 +135,13 @@ fn is_row_write(executed: &ExecutedCommand, text: &str) -> bool {
         && matches!(words[..], [_, "writes", _, "=", _])
 }
 
+/// Whether the command has several statements, of which an answer describes only the last.
+fn is_script(executed: &ExecutedCommand) -> bool {
+    let Command::Lab(targeted) = &*executed.command else { return false };
+    let sql = targeted.command.info().sql.unwrap_or_default();
+    !executed.is_waiting() && sql.trim_end().trim_end_matches(';').contains(';')
+}
+
 fn answers(session: &Session, executed: &ExecutedCommand, sent_at: Time, now: Time) -> Finding {
     if executed.answers.is_empty() {
         return if executed.is_waiting() {
@@ -177,6 +184,9 @@ fn describe_answer(executed: &ExecutedCommand, answer: &Answer, sent_at: Time) -
         AnswerResult::Described { text, has_failed: true } => Finding::harm(sentence(text)),
         AnswerResult::Described { text, .. } if is_row_write(executed, text) => {
             Finding::neutral("The new value is provisional until the transaction commits.")
+        }
+        AnswerResult::Described { text, .. } if is_script(executed) => {
+            Finding::neutral(format!("Last statement: {}", sentence(text)))
         }
         AnswerResult::Described { text, .. } => Finding::neutral(sentence(text)),
         AnswerResult::KeyValue(outcome) => match outcome {

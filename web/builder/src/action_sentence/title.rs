@@ -201,8 +201,12 @@ impl Namer<'_> {
                     &format!(" to run {error} {direction}"),
                 )
             }
-            Command::SetNodeCosts(names, change) => {
-                speed(&self.nodes(names), change.slowdown_percent)
+            Command::SetNodeCosts(_, change) => {
+                let alike = self.action.commands.iter().flat_map(|other| match &*other.command {
+                    Command::SetNodeCosts(names, costs) if costs == change => names.clone(),
+                    _ => Vec::new(),
+                });
+                speed(&self.nodes(&Vec::from_iter(alike)), change.slowdown_percent)
             }
             Command::Partition { left, right, one_way: true } => {
                 let messages = format!("messages from {} to {}", self.side(left), self.side(right));

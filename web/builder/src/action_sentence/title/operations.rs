@@ -138,11 +138,14 @@ impl Namer<'_> {
     }
 }
 
-/// Words a command to Raft or to a bank as a request, because the protocol may not fulfill it.
+/// Words a command to a protocol. One that the protocol may not fulfill is called a request.
 fn protocol_phrase(source: &str) -> Phrase {
     let requested = |kind, noun: &str, rest: &str| Phrase {
         active: format!("requested a {noun}{rest}"),
         ..Phrase::with_rest(kind, "requested", noun, rest)
+    };
+    let on_move = |verb: &str, shard: &str| {
+        Phrase::new(Setting, verb, &format!("the move of {}", readable(shard)))
     };
     let words = Vec::from_iter(source.split([' ', ',']).filter(|word| !word.is_empty()));
     match words.as_slice() {
@@ -160,6 +163,11 @@ fn protocol_phrase(source: &str) -> Phrase {
             let noun = if payers.len() == 1 { "account" } else { "accounts" };
             let details = format!(": {amount} from {noun} {} to {payee}", payers.join(" and "));
             requested(Request, "transfer", &details)
+        }
+        ["pause-move", shard] => on_move("paused", shard),
+        ["resume-move", shard] => on_move("resumed", shard),
+        ["cancel-move", shard] => {
+            requested(Setting, "cancellation", &format!(" for the move of {}", readable(shard)))
         }
         ["members" | "learner" | "transfer", ..] => Phrase::quoted(Topology, source),
         ["pay", ..] => Phrase::quoted(Request, source),
