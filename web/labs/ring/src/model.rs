@@ -139,7 +139,10 @@ impl RingModel {
         let of_all_keys = |state: &str| vec![format!("of {} keys {state}", count(self.live_keys))];
         let (moved, total) = (self.moved_copies(), self.live_keys * self.replicas);
         if self.lost_keys > 0 {
-            summary(Tone::Fault, count(self.lost_keys), of_all_keys("lost"))
+            // A key that is still stored counts as lost if its last write is on no disk.
+            let stored: u64 = self.machines.iter().map(|machine| machine.copies).sum();
+            let state = if stored < total { "lost" } else { "not durable" };
+            summary(Tone::Fault, count(self.lost_keys), of_all_keys(state))
         } else if self.unavailable_keys > 0 {
             summary(Tone::Waiting, count(self.unavailable_keys), of_all_keys("unavailable"))
         } else if moved > 0 && total > 0 {

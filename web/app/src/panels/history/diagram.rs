@@ -34,6 +34,8 @@ const MAX_WIDTH: f64 = 5_000.0;
 const MAX_SHORT_HISTORY_BARS: usize = 8;
 const MIN_SHORT_HISTORY_WIDTH: f64 = 200.0;
 const MIN_LONG_HISTORY_WIDTH: f64 = 420.0;
+/// The room to the right of the culprit when it is scrolled into view.
+const CULPRIT_LABEL_WIDTH: f64 = 120.0;
 const MIN_TICK_GAP: f64 = 110.0;
 /// The part of the right margin that lies inside the SVG element.
 const PLOT_OVERHANG: f64 = 8.0;
@@ -57,6 +59,19 @@ pub(super) fn history_diagram(
         let bars = bars.read();
         let width = plot_width(bars.len(), size.get().width);
         lay_out(&bars, width, AXIS_HEIGHT)
+    });
+    let culprit_end = Memo::new(move |_| {
+        let index = bars.read().iter().position(|bar| bar.is_unlinearizable)?;
+        layout.with(|layout| layout.positions.get(index).map(|bar| bar.x + bar.width))
+    });
+    Effect::new(move |_| {
+        if let (Some(end), Some(container)) = (culprit_end.get(), node.get()) {
+            // The diagram has its new width only after this update.
+            request_animation_frame(move || {
+                let right = CLIENT_COLUMN_WIDTH + end + CULPRIT_LABEL_WIDTH;
+                container.scroll_to_with_x_and_y(right - f64::from(container.client_width()), 0.0);
+            });
+        }
     });
     let width = move || {
         let plot_width = layout.with(|layout| layout.scale.width);

@@ -84,13 +84,13 @@ fn saturation_mark(player: Player, setting: Memo<Setting>) -> impl IntoView {
         move || saturation.get().and_then(|last| setting.read().place_of_rate(last.throughput));
     let text = move || {
         saturation.get().map(|Saturation { machine, throughput }| {
-            format!("{machine} saturated at about {}/s", unit::count(throughput))
+            format!("{machine} was saturated at {}/s", unit::count(throughput))
         })
     };
     view! {
         <span class="quick-saturation" data-role="saturation" hidden=move || place().is_none()
             title="The cluster's throughput over two seconds in which this machine was saturated. \
-                It varies with the mix of requests, and other machines may have capacity to spare."
+                It may saturate at a lower rate too, and other machines may have capacity to spare."
             style=("--place", move || place().unwrap_or(0.0).to_string())>
             <span>{text}</span>
         </span>
