@@ -242,7 +242,7 @@ pub const INVARIANTS: &[InvariantDoc] = &[
     InvariantDoc {
         keyword: "no-orphaned-locks",
         help: "at the end of the run, no running shard holds a lock older than one second",
-        held: "no lock was left stuck",
+        held: "no lock was still stuck at the end of the run",
         violated: "a lock was stuck for over a second",
     },
     InvariantDoc {

@@ -453,8 +453,8 @@ impl MetricsCollector for BankMetrics {
             BankEventKind::Completed(TransferOutcome::Committed, latency) => {
                 Some(AttemptOutcome::Succeeded(latency))
             }
-            BankEventKind::Completed(..) => Some(AttemptOutcome::Failed),
-            _ => None,
+            // A conflict or a lack of funds aborts a transfer, but is not a failure.
+            _ => (Self::effect(event).requests.failed > 0).then_some(AttemptOutcome::Failed),
         }
     }
 

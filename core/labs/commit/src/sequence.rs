@@ -11,6 +11,7 @@ mod labels;
 
 use self::labels::{MessageLabel, StepLabel};
 
+use crate::bugs::Bug;
 use crate::ledger::GlobalLedger;
 use crate::message::{BankEventKind, SagaStepId};
 use crate::metrics::TransferTimeline;
@@ -261,10 +262,20 @@ impl Builder<'_, '_> {
         self.insert(RowKey::of_event(seq), at, node, &label, RowKind::ReplicaFault);
     }
 
+    fn step_label(&self, kind: &BankEventKind) -> Option<StepLabel> {
+        let mut step = labels::step(kind)?;
+        if self.ledger.settings.bugs.contains(&Bug::UnlockAtPrepare)
+            && step.lock.take() == Some(LockChange::Acquired)
+        {
+            step.label.push_str(", unlocked");
+        }
+        Some(step)
+    }
+
     /// Adds a row for each protocol step in the transfer's timeline.
     fn add_steps(&mut self) {
         for step in &self.timeline.steps {
-            let Some(StepLabel { label, lock }) = labels::step(&step.kind) else { continue };
+            let Some(StepLabel { label, lock }) = self.step_label(&step.kind) else { continue };
             if step.seq < self.scan_start {
                 let kind = RowKind::Step { is_logged: false, lock };
                 self.insert(RowKey::of_event(step.seq), step.at, step.node, &label, kind);
@@ -370,6 +381,15 @@ mod tests {
         for label in ["EXECUTE", "done"] {
             assert_eq!(rows.iter().filter(|row| row.label == label).count(), 3, "{label}");
         }
+    }
+
+    #[test]
+    fn shard_that_unlocks_at_prepare_shows_no_lock() {
+        let text = "transfers 2 shards, two-phase\nbug unlock-at-prepare\n\
+            at 100ms pay 10 from 1 to 2\nend 1s";
+        let rows = rows_of_last_transfer(text);
+        let prepared = rows.iter().find(|row| row.label == "prepared, unlocked").unwrap();
+        assert_eq!(prepared.kind, RowKind::Step { is_logged: true, lock: None });
     }
 
     #[test]

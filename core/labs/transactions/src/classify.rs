@@ -67,8 +67,25 @@ pub(super) fn classify_anomalies(
             }
         }
     }
+    omit_cycle_of_intermediate_read(&mut findings);
     findings.sort_by_key(|finding| finding.phenomenon);
     findings
+}
+
+/// An intermediate read sees one write of a transaction and misses the next. That forms the same
+/// cycle as a non-repeatable read, even if the row is read only once.
+fn omit_cycle_of_intermediate_read(findings: &mut Vec<AnomalyFinding>) {
+    let reads: Vec<DependencyEdge> = findings
+        .iter()
+        .filter(|finding| finding.phenomenon == Phenomenon::IntermediateRead)
+        .flat_map(|finding| finding.edges.iter().cloned())
+        .collect();
+    let is_intermediate = |edge: &DependencyEdge| {
+        reads.iter().any(|read| (read.from, read.to, &read.key) == (edge.from, edge.to, &edge.key))
+    };
+    findings.retain(|finding| {
+        finding.phenomenon != Phenomenon::FuzzyRead || !finding.edges.iter().any(is_intermediate)
+    });
 }
 
 /// The common name for an anomaly that the checker calls `name`, and whose `edges` involve

@@ -88,6 +88,9 @@ impl Forgotten {
                 verdict.violated_levels.push(*level);
             }
         }
+        if verdict.non_monotonic_row.is_none() {
+            verdict.non_monotonic_row.clone_from(&self.verdict.non_monotonic_row);
+        }
         if verdict.realtime_cycle_description.is_none() {
             verdict.realtime_cycle_description.clone_from(&self.verdict.realtime_cycle_description);
         }

@@ -197,6 +197,13 @@ impl Invariant<Process> for DatabaseInvariant {
         if self.is_durability() {
             return describe_durability(clusters);
         }
+        if self.scenario_keyword() == "monotonic-view"
+            && let Some(row) = clusters
+                .iter()
+                .find_map(|observed| observed.metrics.verdict.non_monotonic_row.as_ref())
+        {
+            return format!("stale read of {row}");
+        }
         let findings = clusters.iter().flat_map(|observed| &observed.metrics.verdict.findings);
         let mut descriptions: Vec<String> = Vec::new();
         for finding in findings.map(AnomalyFinding::text) {

@@ -124,6 +124,8 @@ pub struct IsolationVerdict {
     /// Describes a cycle that needs session or real-time order, and so does not violate plain
     /// serializability.
     pub realtime_cycle_description: Option<String>,
+    /// The row on which a session missed a write although it had already seen a later state.
+    pub non_monotonic_row: Option<String>,
     /// The search for cycles gave up, so there may be more anomalies than it found.
     pub hit_work_limit: bool,
 }
@@ -182,10 +184,17 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         report.anomalies.into_iter().partition(needs_order_edge);
     let realtime_cycle_description =
         realtime_cycle.first().map(|cycle| describe_realtime_cycle(history, cycle));
+    let non_monotonic_row = anomalies
+        .iter()
+        .filter(|anomaly| anomaly.name == "G-monotonic")
+        .flat_map(|anomaly| &anomaly.edges)
+        .find(|edge| edge.kind == DependencyKind::ReadWrite)
+        .map(|edge| edge.key.clone());
     IsolationVerdict {
         findings: classify_anomalies(&has_writes, anomalies),
         violated_levels,
         realtime_cycle_description,
+        non_monotonic_row,
         hit_work_limit: report.hit_work_limit,
     }
 }

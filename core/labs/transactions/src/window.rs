@@ -259,6 +259,7 @@ pub(super) fn check_window(window: &[&WorkloadTxn], catalog: &RowCatalog) -> Iso
         findings: classify_anomalies(&has_writes, report.anomalies),
         violated_levels: violated.weakest.into_iter().chain(violated.stronger).collect(),
         realtime_cycle_description: None,
+        non_monotonic_row: None,
         hit_work_limit: report.hit_work_limit,
     }
 }
