@@ -42,13 +42,13 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
     if let Some(followers) = returned_followers(subject) {
         return format!("{followers}, and {}", no_failures(subject));
     }
+    if has_idle_tail(subject) {
+        let requests = quantity(during.requests.completed, "requests");
+        return format!("{requests} completed, and the load came to an end");
+    }
     let recent = subject.effect.after.traffic.requests.completed;
     if during.duration < MIN_PERIOD || recent < MIN_LATENCY_SAMPLES {
         return few_requests(subject);
-    }
-    if has_idle_tail(subject) {
-        let requests = quantity(during.requests.completed, "requests");
-        return format!("{requests} completed before the load ended");
     }
     if let Some(earlier) = much_lower_earlier_p99(subject) {
         return format!("{}. Before, its p99 was {}", steady_state(subject), time(earlier));
@@ -61,16 +61,18 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
 }
 
 /// Whether a scripted load ran out within the window, whose final rate would then be too low.
-fn has_idle_tail(subject: &Subject<'_>) -> bool {
+pub(super) fn has_idle_tail(subject: &Subject<'_>) -> bool {
     /// A gap in which fewer requests were due could be chance.
     const MIN_MISSING_REQUESTS: f64 = 10.0;
+    /// A few scripted queries may follow the load.
+    const MAX_PROBES: u64 = 2;
     let (action, during) = (subject.action, subject.effect.during);
     if subject.session.is_endless() || subject.kind == ActionKind::Fault {
         return false;
     }
     let buckets = subject.session.activity(subject.cluster, action.at, action.until).buckets;
     let last_active =
-        buckets.iter().rfind(|bucket| bucket.completed > 0 || bucket.offered > Some(0));
+        buckets.iter().rfind(|bucket| bucket.completed > MAX_PROBES || bucket.offered > Some(0));
     buckets.iter().any(|bucket| bucket.offered.is_some())
         && last_active.is_some_and(|bucket| {
             let idle_seconds = action.until.0.saturating_sub(bucket.until.0) as f64 / 1e6;

@@ -6,6 +6,7 @@
 //! chance, whereas 100 and 160 do not.
 
 use super::blame::{blame, credit, has_only_statement_errors, was_troubled};
+use super::calm::has_idle_tail;
 use super::leaders::{longest_outage, shards_led};
 use super::{ActionKind, Finding, Subject, targets, time};
 use shardlab_layout::unit::{self, quantity};
@@ -223,7 +224,7 @@ pub(super) fn throughput(subject: &Subject<'_>) -> Option<Finding> {
         return None;
     }
     let follows_load = keeps_up(before) && keeps_up(after);
-    let change = throughput_change(subject).filter(|_| !follows_load)?;
+    let change = throughput_change(subject).filter(|_| !follows_load && !has_idle_tail(subject))?;
     let text = change.describe("throughput");
     if subject.kind == ActionKind::Load {
         return Some(Finding::neutral(text));
