@@ -15,6 +15,7 @@ mod calm;
 mod data;
 mod engine;
 mod leaders;
+mod period;
 mod request;
 mod title;
 mod traffic;
@@ -26,7 +27,9 @@ use self::traffic::{
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_layout::unit;
 use shardlab_runtime::scenario::Command;
-use shardlab_runtime::session::{ActionEffect, ActionView, Duration, NodeId, Session, Time};
+use shardlab_runtime::session::{
+    ActionEffect, ActionView, Duration, ExecutedCommand, NodeId, Session, Time,
+};
 use std::collections::BTreeMap;
 
 /// Lists with more items than this are replaced by a count.
@@ -68,7 +71,7 @@ pub struct ActionReport {
     pub at: Time,
     pub kind: ActionKind,
     pub title: String,
-    /// In a comparison whose clusters fared differently, this has one line for each.
+    /// In a comparison whose clusters fared differently, this has one line for each outcome.
     pub sentence: String,
     pub tone: Tone,
     /// Whether the sentence may still change.
@@ -124,7 +127,7 @@ fn describe(
     let next = later.iter().find(|other| is_change(other));
     let subject_in = |cluster: usize| {
         let effect = &action.effects[cluster];
-        Subject { session, action, previous, next, later, kind, cluster, effect, now }
+        Subject { session, action, previous, next, earlier, later, kind, cluster, effect, now }
     };
     let subjects = Vec::from_iter(affected_clusters(session, action).into_iter().map(subject_in));
     let finding = request::outcome(session, action, kind, now)
@@ -154,13 +157,32 @@ fn is_change(action: &ActionView) -> bool {
     !action.is_request && action.commands.iter().any(|executed| !executed.is_no_op)
 }
 
-/// The clusters of the nodes that the action names, or else all clusters.
+/// The clusters that the action's commands address. One that names none addresses them all.
 fn affected_clusters(session: &Session, action: &ActionView) -> Vec<usize> {
-    let nodes = session.node_table();
-    let named: Vec<usize> =
-        targets(action).filter_map(|node| Some(nodes.get(node)?.cluster)).collect();
+    let addressed = action.commands.iter().map(|executed| named_clusters(session, executed));
+    let addressed = Vec::from_iter(addressed);
     (0..action.effects.len())
-        .filter(|cluster| named.is_empty() || named.contains(cluster))
+        .filter(|cluster| addressed.iter().any(|named| named.is_empty() || named.contains(cluster)))
+        .collect()
+}
+
+/// The clusters that a command names, directly or through their nodes.
+fn named_clusters(session: &Session, executed: &ExecutedCommand) -> Vec<usize> {
+    let prefix = match &*executed.command {
+        Command::Lab(targeted) => targeted.cluster.as_deref(),
+        Command::Move { cluster, .. }
+        | Command::Split { cluster, .. }
+        | Command::Merge { cluster, .. } => cluster.as_deref(),
+        _ => None,
+    };
+    // A machine that has yet to join is not in the node table.
+    let names = title::listed_names(&executed.command).iter();
+    let prefixes = names.filter_map(|name| Some(name.split_once('.')?.0)).chain(prefix);
+    let (clusters, table) = (&session.scenario().clusters, session.node_table());
+    let nodes = executed.targets.values().flatten().filter_map(|node| table.get(*node));
+    prefixes
+        .filter_map(|name| clusters.iter().position(|cluster| cluster.name == name))
+        .chain(nodes.map(|node| node.cluster))
         .collect()
 }
 
@@ -181,7 +203,7 @@ fn summarize(session: &Session, subjects: &[Subject<'_>]) -> Finding {
     summary
 }
 
-/// One sentence for all clusters if they fared alike, and otherwise one line for each.
+/// One sentence for all clusters if they fared alike, and otherwise one line for each outcome.
 fn compare_clusters(session: &Session, by_cluster: &BTreeMap<usize, Finding>) -> Finding {
     let sentences = Vec::from_iter(by_cluster.values().cloned());
     if let [first, others @ ..] = &sentences[..]
@@ -189,8 +211,15 @@ fn compare_clusters(session: &Session, by_cluster: &BTreeMap<usize, Finding>) ->
     {
         return first.clone();
     }
-    let lines = by_cluster.iter().map(|(cluster, sentence)| {
-        format!("{}: {}", session.scenario().clusters[*cluster].name, sentence.text)
+    let clusters = &session.scenario().clusters;
+    let lines = by_cluster.iter().filter_map(|(cluster, Finding { text, .. })| {
+        let alike = by_cluster.iter().filter(|(_, other)| other.text == *text);
+        let names = Vec::from_iter(alike.map(|(index, _)| clusters[*index].name.as_str()));
+        match names.split_last()? {
+            (only, []) => Some(format!("{only}: {text}")),
+            (last, others) => (others[0] == clusters[*cluster].name)
+                .then(|| format!("{} and {last} alike: {text}", others.join(", "))),
+        }
     });
     Finding { text: Vec::from_iter(lines).join("\n"), tone: overall_tone(&sentences) }
 }
@@ -235,6 +264,8 @@ struct Subject<'a> {
     previous: Option<&'a ActionView>,
     /// The nearest later action that changed something.
     next: Option<&'a ActionView>,
+    /// All earlier actions, including requests and set-up.
+    earlier: &'a [ActionView],
     /// All later actions, including requests.
     later: &'a [ActionView],
     kind: ActionKind,

@@ -8,8 +8,9 @@
 //! must not say "no request failed", and the restart must not be blamed for those ten.
 
 use super::traffic::{MIN_PERIOD, saturated};
-use super::{ActionKind, Finding, Subject, time};
+use super::{ActionKind, Finding, Subject, count_was, time};
 use shardlab_layout::unit::quantity;
+use shardlab_runtime::client::Outcome;
 use shardlab_runtime::session::{
     ActionView, AnswerResult, Duration, LeaderOutage, Time, TrafficPeriod,
 };
@@ -99,7 +100,12 @@ pub(super) fn has_only_statement_errors(subject: &Subject<'_>) -> bool {
     let errors = commands
         .filter_map(|executed| executed.answers.get(&subject.cluster))
         .filter(|answer| answer.at <= subject.action.until)
-        .filter(|answer| matches!(answer.result, AnswerResult::Described { has_failed: true, .. }));
+        .filter(|answer| match &answer.result {
+            AnswerResult::Described { has_failed, .. } => *has_failed,
+            AnswerResult::KeyValue(outcome) => {
+                matches!(outcome, Outcome::Refused) && subject.kind != ActionKind::Fault
+            }
+        });
     let requests = subject.effect.during.requests;
     requests.failed > 0 && requests.timed_out == 0 && requests.failed == errors.count() as u64
 }
@@ -108,6 +114,13 @@ pub(super) fn has_only_statement_errors(subject: &Subject<'_>) -> bool {
 pub(super) fn unattributed_failures(subject: &Subject<'_>) -> Option<String> {
     let during = subject.effect.during;
     if has_only_statement_errors(subject) {
+        let has_statements = subject.is_lab("sql") || subject.is_lab("database");
+        if !has_statements {
+            return Some(format!(
+                "{} refused, but nothing else failed",
+                count_was(during.requests.failed, "later requests")
+            ));
+        }
         let statements = quantity(during.requests.failed, "later statements");
         return Some(format!("no request failed, apart from {statements}"));
     }

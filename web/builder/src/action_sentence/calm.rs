@@ -6,7 +6,8 @@
 use super::blame::{no_failures, unattributed_failures, was_troubled};
 use super::leaders::{leaderless_throughout, name_nodes};
 use super::traffic::{
-    MIN_LATENCY_SAMPLES, MIN_PERIOD, final_period, has_load_ended, hits_client, rate, utilization,
+    MIN_LATENCY_SAMPLES, MIN_PERIOD, final_period, has_load_ended, has_partial_load, hits_client,
+    rate, utilization,
 };
 use super::{ActionKind, Subject, targets, time};
 use shardlab_layout::unit::quantity;
@@ -47,7 +48,7 @@ pub(super) fn explanation(subject: &Subject<'_>) -> String {
         return format!("{requests} completed, and the load came to an end");
     }
     let recent = subject.effect.after.traffic.requests.completed;
-    if during.duration < MIN_PERIOD || recent < MIN_LATENCY_SAMPLES {
+    if during.duration < MIN_PERIOD || recent < MIN_LATENCY_SAMPLES || has_partial_load(subject) {
         return few_requests(subject);
     }
     if let Some(earlier) = much_lower_earlier_p99(subject) {
@@ -111,8 +112,8 @@ fn silence(subject: &Subject<'_>) -> String {
         });
     let was_idle =
         before.requests == RequestCounts::default() && !is_stalled && !was_troubled(subject);
-    let is_idle =
-        during.requests == RequestCounts::default() && (was_idle || has_load_ended(subject));
+    let is_idle = during.requests == RequestCounts::default()
+        && (was_idle || has_only_answered_probes(subject) || has_load_ended(subject));
     let is_between_arrivals = during.duration < MIN_PERIOD
         && during.offered.is_some()
         && subject.kind != ActionKind::Load;
@@ -135,6 +136,21 @@ fn silence(subject: &Subject<'_>) -> String {
         }
         None => "there was no traffic at the time".into(),
     }
+}
+
+/// Whether the cluster has had no load, only single requests that were answered before the action.
+fn has_only_answered_probes(subject: &Subject<'_>) -> bool {
+    let requests = subject.earlier.iter().filter(|action| action.is_request);
+    let probes = Vec::from_iter(requests.flat_map(|action| &action.commands));
+    let are_answered = probes.iter().all(|probe| {
+        !probe.is_waiting() && probe.answers.values().all(|answer| answer.at <= subject.action.at)
+    });
+    let is_unloaded = subject.earlier.iter().chain([subject.action]).all(|action| {
+        let traffic = action.effects[subject.cluster].before.traffic;
+        let count = traffic.requests.arrived.max(traffic.requests.completed);
+        traffic.offered.is_none() && count <= probes.len() as u64
+    });
+    are_answered && is_unloaded && !subject.is_bank() && !subject.session.is_endless()
 }
 
 /// A loss is a finding, so in a sentence without findings it can only be another cluster's.

@@ -224,7 +224,10 @@ fn shard_changes(subject: &Subject<'_>, size: Option<&str>) -> Option<String> {
         let receivers =
             after.iter().filter(|group| group.shards.iter().any(|shard| moved.contains(shard)));
         let destination = destination(subject, &Vec::from_iter(receivers)).unwrap_or_default();
-        return Some(format!("{}{size} moved{destination}", name_shards(&moved)));
+        // A cancellation returns a shard that had been reassigned, but whose data never left.
+        let cancels = subject.has_command(|command| matches!(command, Command::Lab(targeted) if targeted.keyword == "cancel-move"));
+        let verb = if cancels { "ended up assigned" } else { "moved" };
+        return Some(format!("{}{size} {verb}{destination}", name_shards(&moved)));
     }
     (!created.is_empty() && subject.kind != ActionKind::Cure)
         .then(|| format!("{} began to serve requests", name_shards(&created)))

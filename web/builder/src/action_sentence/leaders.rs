@@ -53,6 +53,9 @@ fn name_groups<'g>(subject: &Subject<'_>, groups: impl Iterator<Item = &'g Group
             GroupName::Sole => String::from("the cluster"),
             GroupName::Controller => String::from("the controller"),
             GroupName::Numbered(number) => format!("Group {number}"),
+            GroupName::Server(node) if subject.name(node) == "coordinator" => {
+                String::from("the coordinator's group")
+            }
             GroupName::Server(node) => format!("the group of {}", subject.name(node)),
         });
     }
@@ -194,13 +197,21 @@ fn isolated_leaders(subject: &Subject<'_>, outages: &[&LeaderOutage]) -> Option<
         .then(|| format!("{} could not reach a majority", name_nodes(subject, &deposed)))
 }
 
+fn has_standby(subject: &Subject<'_>) -> bool {
+    let name = &subject.session.scenario().clusters[subject.cluster].name;
+    subject.session.scenario().statements.iter().any(|statement| {
+        let Command::Lab(targeted) = &statement.command else { return false };
+        targeted.keyword == "standby" && targeted.cluster.as_ref().is_none_or(|other| other == name)
+    })
+}
+
 fn missing_majority(subject: &Subject<'_>, group: &GroupStatus) -> Option<String> {
     let (running, total) = (later(subject, group)?.running_voters, group.voters.len());
     if total == 1 {
-        return Some(format!(
-            "there {} no other voting replica to elect",
-            subject.tense("is", "was")
-        ));
+        // A standby takes over without an election.
+        return (!has_standby(subject)).then(|| {
+            format!("there {} no other voting replica to elect", subject.tense("is", "was"))
+        });
     }
     let needed = total / 2 + 1;
     let survivors = if running == 0 { "none".to_owned() } else { format!("only {running}") };

@@ -186,7 +186,7 @@ fn describe_answer(executed: &ExecutedCommand, answer: &Answer, sent_at: Time) -
             Finding::neutral("The new value is provisional until the transaction commits.")
         }
         AnswerResult::Described { text, .. } if is_script(executed) => {
-            Finding::neutral(format!("Last statement: {}", sentence(text)))
+            Finding::neutral(sentence(&format!("last statement, {text}")))
         }
         AnswerResult::Described { text, .. } => Finding::neutral(sentence(text)),
         AnswerResult::KeyValue(outcome) => match outcome {

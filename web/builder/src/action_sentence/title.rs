@@ -18,6 +18,8 @@ use std::mem::discriminant;
 const MAX_TITLE_CHARS: f64 = 64.0;
 /// Leaves room for "You ran" in a title.
 const MAX_QUOTED_BYTES: usize = 56;
+/// A longer list of names would push the verb out of a title.
+const MAX_NAMES_BYTES: usize = 50;
 /// The slowdown, in percent, of a healthy machine or link.
 const NORMAL_SPEED: u32 = 100;
 
@@ -122,13 +124,15 @@ fn title(main: &Phrase, others: &[&Phrase], voice: Voice) -> String {
         Voice::User => format!("You {}", main.active),
         Voice::Narrator => main.narrated.clone(),
     };
+    let first = truncate(first, MAX_TITLE_CHARS);
     let rest = match others {
-        [] => return truncate(first, MAX_TITLE_CHARS),
+        [] => return first,
         [second] if voice == Voice::User => format!(" and {}", second.active),
+        [second] if first.ends_with('…') => format!(" {}", second.narrated),
         [second] => format!(". {}", second.narrated),
         _ => format!(", along with {} other steps", others.len()),
     };
-    truncate(first, MAX_TITLE_CHARS) + &truncate(rest, MAX_TITLE_CHARS)
+    first + &truncate(rest, MAX_TITLE_CHARS)
 }
 
 /// Finds the phrase for one command.
@@ -161,9 +165,8 @@ impl Namer<'_> {
 
     fn phrase(&self) -> Phrase {
         let on = |kind, verb: &str| Phrase::new(kind, verb, &self.nodes(&self.shared_names()));
-        let on_disk = |verb: &str, names: &[String]| {
-            Phrase::new(Fault, verb, &format!("the disk of {}", self.nodes(names)))
-        };
+        let on_disk =
+            |verb: &str, names: &[String]| Phrase::new(Fault, verb, &self.part_of("disk", names));
         match &*self.executed.command {
             Command::Crash(_) => on(Fault, "crashed"),
             Command::Restart(_) => on(if self.was_stopped() { Cure } else { Fault }, "restarted"),
@@ -270,11 +273,22 @@ impl Namer<'_> {
             _ if group_count == shown.len() => "groups",
             _ => "machines and groups",
         };
-        list(&shown, plural)
+        let listed = list(&shown, plural);
+        if shown.len() > 1 && listed.len() > MAX_NAMES_BYTES {
+            format!("{} {plural}", shown.len())
+        } else {
+            listed
+        }
     }
 
     fn clock(&self, names: &[String]) -> String {
-        format!("the clock of {}", self.nodes(names))
+        self.part_of("clock", names)
+    }
+
+    /// `the disk of n1` or `the disks of n1 and n2`.
+    fn part_of(&self, part: &str, names: &[String]) -> String {
+        let ending = if names.len() == 1 { "" } else { "s" };
+        format!("the {part}{ending} of {}", self.nodes(names))
     }
 
     /// The earlier commands that named one of this command's nodes, oldest first.
@@ -338,7 +352,7 @@ impl Namer<'_> {
     }
 }
 
-fn listed_names(command: &Command) -> &[String] {
+pub(super) fn listed_names(command: &Command) -> &[String] {
     match command {
         Command::Crash(nodes)
         | Command::Restart(nodes)

@@ -8,6 +8,7 @@
 use super::blame::{blame, credit, has_only_statement_errors, was_troubled};
 use super::calm::has_idle_tail;
 use super::leaders::{longest_outage, shards_led};
+use super::period::{ends_stalled, has_load_gap, p99_at_action};
 use super::{ActionKind, Finding, Subject, targets, time};
 use shardlab_layout::unit::{self, quantity};
 use shardlab_runtime::lab::RequestCounts;
@@ -89,7 +90,8 @@ pub(super) fn saturation(subject: &Subject<'_>) -> Option<Finding> {
         return credit(subject, format!("the backlog {verb} draining at {served}"));
     }
     let node = saturated(after)?.node;
-    let (name, shortfall) = (subject.name(node), shortfall(after).unwrap_or_default());
+    let name = subject.name(node);
+    let shortfall = shortfall(after).filter(|_| !has_partial_load(subject)).unwrap_or_default();
     let is_open_loop = after.offered.is_some();
     let may_add_capacity = !matches!(subject.kind, ActionKind::Fault | ActionKind::Load);
     if is_open_loop
@@ -173,7 +175,7 @@ pub(super) fn failures(subject: &Subject<'_>) -> Option<Finding> {
     let RequestCounts { completed, failed, timed_out, .. } = effect.during.requests;
     let verb = if timed_out == failed { "timed out" } else { "failed" };
     let commits = if subject.is_bank() && subject.kind == ActionKind::Request && completed > 0 {
-        format!(" and {} committed", quantity(completed, "transfers"))
+        format!(", but {} committed", quantity(completed, "transfers"))
     } else {
         String::new()
     };
@@ -212,9 +214,21 @@ pub(super) fn has_load_ended(subject: &Subject<'_>) -> bool {
     before.offered.is_some() && after.offered.unwrap_or(after.requests.completed) == 0
 }
 
+/// Whether the window's final rates include time in which no load was offered.
+pub(super) fn has_partial_load(subject: &Subject<'_>) -> bool {
+    !hits_client(subject)
+        && has_load_gap(subject, &subject.effect.after.traffic, subject.action.until)
+}
+
 fn throughput_change(subject: &Subject<'_>) -> Option<RateChange> {
     let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);
-    RateChange::between(before, after, |requests| requests.completed)
+    let change = RateChange::between(before, after, |requests| requests.completed)?;
+    let (at, until) = (subject.action.at, subject.action.until);
+    let (faster, end) = if change.is_rise() { (after, until) } else { (before, at) };
+    let lacks_baseline = subject.kind == ActionKind::Load
+        && (before.requests.completed < MIN_LATENCY_SAMPLES || has_load_gap(subject, before, at));
+    (!lacks_baseline && !has_partial_load(subject) && !ends_stalled(subject, faster, end))
+        .then_some(change)
 }
 
 pub(super) fn throughput(subject: &Subject<'_>) -> Option<Finding> {
@@ -270,9 +284,17 @@ fn settled_p99(subject: &Subject<'_>, period: &TrafficPeriod, end: Time) -> Opti
     (completed >= MIN_LATENCY_SAMPLES && ratio(spike, peak) >= TAIL_ONLY_FACTOR).then_some(peak)
 }
 
+/// Whether the backlog was draining, or the spike in latency was over, before the action.
+fn was_recovering(subject: &Subject<'_>) -> bool {
+    let before = &subject.effect.before.traffic;
+    let p99s = before.p99.zip(p99_at_action(subject));
+    before.is_catching_up()
+        || p99s.is_some_and(|(spike, last)| ratio(spike, last) >= TAIL_ONLY_FACTOR)
+}
+
 /// A cure has worked, although the last requests that the fault delayed dominate the window's p99.
 fn late_recovery(subject: &Subject<'_>) -> Option<Finding> {
-    if subject.kind != ActionKind::Cure {
+    if subject.kind != ActionKind::Cure || was_recovering(subject) {
         return None;
     }
     let (before, after) = (&subject.effect.before.traffic, &subject.effect.after.traffic);
@@ -311,7 +333,7 @@ fn lasting_latency_change(subject: &Subject<'_>) -> Option<Finding> {
     // One slow request, long since answered, is enough to raise the p99 of a small sample.
     let may_be_outlier =
         before.requests.completed < MIN_TAIL_SAMPLES && median < WITH_MEDIAN_FACTOR;
-    if !is_worse && may_be_outlier {
+    if !is_worse && (may_be_outlier || was_recovering(subject)) {
         return None;
     }
     let verb = if is_worse { "rose" } else { "fell" };

@@ -2,6 +2,8 @@
 
 mod answers;
 mod attribution;
+mod scope;
+mod rates;
 
 use shardlab::LABS;
 use shardlab::session::{ActivityBucket, EventView, Session, Time};

@@ -164,6 +164,21 @@ fn protocol_phrase(source: &str) -> Phrase {
             let details = format!(": {amount} from {noun} {} to {payee}", payers.join(" and "));
             requested(Request, "transfer", &details)
         }
+        ["throttle-moves", "off"] => Phrase::new(Setting, "lifted", "the speed limit on moves"),
+        ["throttle-moves", limit] => {
+            Phrase::with_rest(Setting, "limited", "moves", &format!(" to {}", readable(limit)))
+        }
+        ["snapshot"] => requested(Setting, "snapshot", ""),
+        ["backup", name] => Phrase::new(Setting, "started", &format!("the backup “{name}”")),
+        ["retention", table, ..] => {
+            Phrase::new(Setting, "set", &format!("the retention policy of {table}"))
+        }
+        ["migrate-column", table, ..] => {
+            Phrase::with_rest(Setting, "started", "a column migration", &format!(" on {table}"))
+        }
+        ["edit", from, "->", to, ..] => {
+            Phrase::new(Fault, "edited", &format!("a message from {from} to {to}"))
+        }
         ["pause-move", shard] => on_move("paused", shard),
         ["resume-move", shard] => on_move("resumed", shard),
         ["cancel-move", shard] => {

@@ -129,7 +129,7 @@ fn a_transfer_that_commits_on_a_retry_is_no_failed_request() {
         run(include_str!("../../../../../static/scenarios/commit/commit-in-doubt.lab"), "");
     let transfer = reports(&session, Voice::Narrator).pop().unwrap();
     assert_eq!(transfer.title, "Transfer requested: 30 from account 1 to 2");
-    assert_says(&transfer, "1 attempt failed and 1 transfer committed");
+    assert_says(&transfer, "1 attempt failed, but 1 transfer committed");
 }
 
 #[test]
