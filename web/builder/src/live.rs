@@ -155,6 +155,11 @@ impl Past {
         })
     }
 
+    pub(crate) fn running_traffic_count(&self, all: &[Statement<'_>]) -> usize {
+        let starts = all.iter().filter(|start| Kind::of(start) == Some(Kind::Traffic));
+        starts.filter_map(|start| self.lifetime(all, start)).filter(|life| !life.has_ended).count()
+    }
+
     /// The sections of the form, with the values in force.
     #[must_use]
     pub fn sections(&self, text: &str) -> Vec<Section> {

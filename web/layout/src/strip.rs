@@ -154,7 +154,9 @@ pub fn samples(buckets: &[Bucket], scale: TimeScale) -> Vec<Sample> {
             set_up <= last && buckets[last].until.since(buckets[set_up].from) >= MIN_FIRST_PERIOD;
         let first = if has_begun { first.max(set_up) } else { first };
         let mut sample = sum_up(&buckets[first..=last])?;
-        sample.is_behind |= sample.completed <= 0.0 && is_stalled(&buckets[..=last]);
+        let was_open_loop = buckets[..=last].iter().any(|bucket| bucket.offered.is_some());
+        let is_idle = was_open_loop && sample.offered.unwrap_or(0.0) <= 0.0 && sample.failed <= 0.0;
+        sample.is_behind |= !is_idle && sample.completed <= 0.0 && is_stalled(&buckets[..=last]);
         Some(sample)
     };
     (0..buckets.len()).filter_map(sample_ending_with).collect()

@@ -209,7 +209,7 @@ fn row_text(measure: Measure) -> RowText {
             "latency",
             "p99 latency",
             "At least 99 % of the completed requests took at most this long. \
-             Failed ones do not count.",
+             Failed ones do not count, so a result that includes timeouts can be higher.",
         ),
         Measure::Failures => text(
             "failures",

@@ -118,7 +118,9 @@ pub fn settings(past: &Past, text: &str) -> Vec<Setting> {
     if !compares_workloads && clusters.iter().any(|cluster| cluster.id.kind == Kind::Sql) {
         settings.push(workload::menu(past, &all, &form));
     }
-    settings.extend(traffic_settings(past, &all, &form).unwrap_or_default());
+    if !compares_workloads {
+        settings.extend(traffic_settings(past, &all, &form).unwrap_or_default());
+    }
     if let [cluster] = clusters[..] {
         settings.extend(cluster_settings(cluster));
     }
@@ -150,7 +152,9 @@ fn traffic_settings(past: &Past, all: &[Statement<'_>], form: &[Section]) -> Opt
         Some(share) => sliders::hot_key(share),
         None => workload::KeyParameter::of(&running).map(|key| sliders::hot_parameter(&key)),
     };
-    let load = load.map(|rate| Setting::new(Widget::LoadSlider, section.id, rate));
+    let note = (past.running_traffic_count(all) > 1).then_some("Other traffic adds to this load.");
+    let load =
+        load.map(|rate| Setting { note, ..Setting::new(Widget::LoadSlider, section.id, rate) });
     let hot_key = hot_key.map(|share| Setting::new(Widget::HotKeySlider, section.id, share));
     Some(load.into_iter().chain(hot_key).collect())
 }

@@ -134,3 +134,11 @@ fn the_workload_draft_keeps_a_changed_mix() {
     let draft = workload_text::draft(&past(text), text);
     assert_eq!(draft, "workload ycsb-a,\nmix 80% read 20% update");
 }
+
+#[test]
+fn a_part_of_the_load_is_not_shown_as_the_whole() {
+    let text = "raft 3 nodes\ntraffic web: 20/s\nat 1s traffic batch: 50/s\n";
+    assert!(setting(&past(text), text, "Load").note.is_some());
+    let text = "sql a: 2 shards\nsql b: 2 shards\nworkload ycsb-b\nat 1s a: workload ycsb-b, 9/s\n";
+    assert_eq!(quick::settings(&past(text), text), []);
+}

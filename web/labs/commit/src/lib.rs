@@ -63,13 +63,25 @@ struct Bank {
     transfer: Memo<Option<TransferView>>,
 }
 
+/// The view model counts every prepared account as locked, even if a planted bug has unlocked it.
+fn bank_view(session: &Session, cluster: usize) -> Option<BankView> {
+    let mut bank = view_model::bank(session, cluster)?;
+    let unlock = session.labs().bug("unlock-at-prepare");
+    if unlock.is_some_and(|bug| session.scenario().bugs.contains(&bug)) {
+        for account in bank.shards.iter_mut().flat_map(|shard| &mut shard.accounts) {
+            account.locked_for = None;
+        }
+    }
+    Some(bank)
+}
+
 /// Everything that the stage shows of one bank. A thumbnail has only the picture of the accounts.
 #[component]
 fn BankPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     // Locks come and go within milliseconds, which is too often to draw or to read.
     let view = player.watch_text(move |session| {
         player.coarse_revision.track();
-        view_model::bank(session, cluster)
+        bank_view(session, cluster)
     });
     let chosen_transfer = RwSignal::new(None);
     let transfer = transfer::watch_shown(player, view, chosen_transfer);

@@ -16,6 +16,9 @@ use shardlab_ui::lab::ActionWording;
 
 use super::{columns, is_playground, labels, round, story};
 
+/// A step reaches a replicated database later than its action, and after a failover only on a retry.
+const MAX_TRANSIT_MICROS: u64 = 500_000;
+
 /// The wording of every action that is a step or a reset in a playground.
 pub(crate) fn narrate(run: &Session) -> Vec<ActionWording> {
     if is_playground(run) { describe_actions(run) } else { Vec::new() }
@@ -66,7 +69,7 @@ pub(crate) fn step_of(db: &DatabaseView, action: &ActionView) -> Option<usize> {
     let Command::Lab(targeted) = &*last.command else { return None };
     let session = columns::session_of(&last.command)?;
     db.steps.iter().position(|step| {
-        (action.at..=action.until).contains(&step.at)
+        (action.at.0..=action.until.0 + MAX_TRANSIT_MICROS).contains(&step.at.0)
             && &*db.sessions[step.session] == session
             && step.step.text().starts_with(targeted.keyword)
     })

@@ -31,7 +31,8 @@ const MAX_SHOWN_STEPS: usize = 24;
 const MIN_ROWS: usize = 6;
 
 /// The steps of the latest round. `numbers` has the number of a step's mark on the timeline, by
-/// step index. Any other step is numbered by its position in the history.
+/// step index. Any other step is numbered by its position in the history, unless the marks count
+/// differently.
 pub(crate) fn schedule(db: &DatabaseView, numbers: &BTreeMap<usize, u32>) -> AnyView {
     let mut shown: Vec<usize> = (round::first_step(db)..db.steps.len()).collect();
     shown.retain(|index| !is_preparation(db, *index));
@@ -49,7 +50,7 @@ pub(crate) fn schedule(db: &DatabaseView, numbers: &BTreeMap<usize, u32>) -> Any
     let takes_turns = shown.len() <= MIN_ROWS
         && shown.windows(2).all(|pair| db.steps[pair[0]].session != db.steps[pair[1]].session);
     let cards = shown.iter().enumerate().map(|(row, index)| {
-        let number = numbers.get(index).copied().unwrap_or(*index as u32 + 1);
+        let number = step_number(numbers, *index);
         card(db, *index, row, number, &cycle)
     });
     let arrows = cycle.iter().filter_map(|edge| arrow(db, edge, shown));
@@ -88,11 +89,16 @@ fn grid_column(session: usize) -> usize {
     2 * session + 1
 }
 
+fn step_number(marks: &BTreeMap<usize, u32>, index: usize) -> Option<u32> {
+    let follows_positions = marks.iter().all(|(step, number)| *step as u32 + 1 == *number);
+    marks.get(&index).copied().or(follows_positions.then_some(index as u32 + 1))
+}
+
 fn card(
     db: &DatabaseView,
     index: usize,
     row: usize,
-    number: u32,
+    number: Option<u32>,
     cycle: &[DependencyEdge],
 ) -> AnyView {
     let step = &db.steps[index];
@@ -123,7 +129,7 @@ fn card(
         <li class=class style=("--hue", hue(step.session))
             style:grid-area=format!("{} / {}", row + 1, grid_column(step.session))
         >
-            <i>{number}</i>
+            <i>{number.map_or_else(|| "·".to_owned(), |number| number.to_string())}</i>
             <span class="visually-hidden">{format!(" {}: ", db.sessions[step.session])}</span>
             <div><code>{step.step.text()}</code>" "<b>{result}</b>" "{note}</div>
         </li>

@@ -163,6 +163,12 @@ impl<'m> Replica<'m> {
                     note(Tone::Neutral, &[remark, remark.trim_end_matches(" outage")])
                 }
                 Some(remark) => note(Tone::Neutral, &[remark]),
+                // A lone scripted request is too rare to register as a rate.
+                None if rate == 0
+                    && self.model.shards.iter().all(|shard| shard.requests_per_second == 0) =>
+                {
+                    Note::default()
+                }
                 None if rate == 0 => note(Tone::Neutral, &["no requests", "idle"]),
                 None => note(Tone::Neutral, &[&full_rate, &brief_rate]),
             },

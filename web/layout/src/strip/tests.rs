@@ -124,3 +124,13 @@ fn clusters_share_a_scale_that_ignores_what_has_scrolled_away() {
     assert!(row.curves[0].line.starts_with("M0 75L"));
     assert!(row.curves[1].line.starts_with("M0 0L"));
 }
+
+#[test]
+fn a_workload_that_has_ended_is_not_alarming() {
+    let mut buckets = traffic(|index| if index < 40 { 50 } else { 0 });
+    for bucket in &mut buckets[40..] {
+        bucket.offered = Some(0);
+    }
+    buckets[44].failed = 1;
+    assert!(!Measure::Throughput.is_alarming(samples(&buckets, SCALE)[47]));
+}

@@ -40,6 +40,12 @@ impl Clause {
         // if the finding is empty or too long.
         let fits = (1..=MAX_FINDING_CHARS).contains(&finding.chars().count());
         let template = if fits { template } else { template.trim_end_matches(" ({value})") };
+        // The checker also counts a key that still exists with an older value.
+        if operand.keyword == "durable"
+            && (finding.ends_with(" keys lost") || finding.ends_with(" key lost"))
+        {
+            return Self::fill(template, operand, &format!("{finding} a write"));
+        }
         Self::fill(template, operand, finding)
     }
 

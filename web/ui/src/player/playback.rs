@@ -52,7 +52,8 @@ const ADVANCE_STEPS: u64 = 32;
 const LOOKAHEAD_BATCH_EVENTS: u32 = 100;
 /// Interval between updates of views of the whole run, such as the timeline, during look-ahead.
 const RUN_REFRESH_MS: f64 = 220.0;
-/// Replaces `RUN_REFRESH_MS` during a distant seek. The progress bar still moves on every frame.
+/// Replaces `RUN_REFRESH_MS` during a distant seek or a wait for the evidence. A seek's progress
+/// bar still moves on every frame.
 const CATCH_UP_REFRESH_MS: f64 = 1_000.0;
 /// If the user prefers reduced motion, the playhead jumps at this interval instead of gliding.
 const REDUCED_MOTION_STEP_MS: f64 = 500.0;
@@ -213,8 +214,9 @@ impl Player {
 
     /// Chooses the frame's look-ahead budget and spends it.
     fn look_ahead_in_frame(self, state: &mut FrameState, timestamp_ms: f64, elapsed_ms: f64) {
-        // In the results view, finishing the run matters more than frame rate.
-        let is_animated = self.stage_mode.get_untracked() != StageMode::Results;
+        // While the user waits for results, finishing the run matters more than frame rate.
+        let awaits_evidence = self.wants_evidence.get_untracked() && !self.playing.get_untracked();
+        let is_animated = self.stage_mode.get_untracked() != StageMode::Results && !awaits_evidence;
         let is_late =
             elapsed_ms > LATE_FRAME_MS && is_animated && self.rendering_throttled.get_untracked();
         // Back off quickly after a late frame, recover slowly, and leave at least 1 ms of budget.
@@ -239,8 +241,11 @@ impl Player {
         } else {
             LOOKAHEAD_PAUSED_MS
         };
-        let refresh_ms =
-            if self.read(is_catching_up) { CATCH_UP_REFRESH_MS } else { RUN_REFRESH_MS };
+        let refresh_ms = if awaits_evidence || self.read(is_catching_up) {
+            CATCH_UP_REFRESH_MS
+        } else {
+            RUN_REFRESH_MS
+        };
         let is_refresh_due = state.is_run_refresh_due(timestamp_ms, refresh_ms);
         state.lookahead_done = self.look_ahead(budget_ms, is_refresh_due);
         if state.lookahead_done && !is_turn_taken {
