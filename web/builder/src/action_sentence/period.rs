@@ -2,7 +2,7 @@
 //!
 //! For example, a load of 250/s that ends 200 ms into a period of 2 s averages 25/s.
 
-use super::Subject;
+use super::{ActionKind, Subject};
 use shardlab_runtime::session::{ActivityBucket, Duration, Time, TrafficPeriod};
 
 /// The last part of a period, which shows the state in which it ended.
@@ -18,16 +18,26 @@ fn buckets_before(subject: &Subject<'_>, end: Time, length: Duration) -> Vec<Act
     buckets
 }
 
-/// Whether a scripted open loop ran for only part of the period that lasted until `end`.
+/// Whether a scripted load ran for only part of the period that lasted until `end`.
 pub(super) fn has_load_gap(subject: &Subject<'_>, period: &TrafficPeriod, end: Time) -> bool {
+    // Completions stand in for unrecorded arrivals, unless a fault may have stopped them.
+    let load = |bucket: &ActivityBucket| {
+        if bucket.until.since(bucket.from) >= MIN_LOAD_BUCKET {
+            return Some(bucket.offered.unwrap_or(0));
+        }
+        (subject.kind == ActionKind::Load && bucket.offered.is_none()).then_some(bucket.completed)
+    };
     let loads: Vec<u64> = buckets_before(subject, end, period.duration)
         .iter()
         .filter(|bucket| bucket.from >= end - period.duration)
-        .filter(|bucket| bucket.until.since(bucket.from) >= MIN_LOAD_BUCKET)
-        .map(|bucket| bucket.offered.unwrap_or(0))
+        .filter_map(load)
         .collect();
-    let idle = loads.iter().filter(|&&load| load == 0).count() as u64;
-    let usual_load = period.offered.unwrap_or(0) / (loads.len() as u64 - idle).max(1);
+    // A lone request does not make a load.
+    let is_busy = |&load: &u64| load > 1;
+    let Some(leading) = loads.iter().position(is_busy) else { return false };
+    let idle = (leading + loads.iter().rev().position(is_busy).unwrap_or(0)) as u64;
+    let usual_load =
+        period.offered.unwrap_or_else(|| loads.iter().sum()) / (loads.len() as u64 - idle);
     !subject.session.is_endless() && idle * usual_load >= MIN_MISSING_REQUESTS
 }
 

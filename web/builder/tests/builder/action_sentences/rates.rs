@@ -22,6 +22,7 @@ fn a_restart_is_not_credited_with_a_recovery_that_had_begun() {
 #[test]
 fn a_load_that_ran_out_has_no_rate() {
     assert_omits("sql/design-friends", 2, "/s served");
+    assert_omits("sql/design-leaderboard", 2, "/s");
 }
 
 #[test]
