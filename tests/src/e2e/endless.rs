@@ -127,6 +127,8 @@ pub(super) fn explains_an_evicted_event(ctx: &mut TestContext<'_>) -> Result<(),
 pub(super) fn cancels_a_distant_seek(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let (window, edge) = (ctx.window, 10 * MINUTE_MICROS);
     let lab = run_to(ctx, BUSY_RING, edge)?;
+    // A key press moves by a share of the visible axis, which is only 30 s long at first.
+    window.click("[data-role=whole-run]")?;
     // A target that happens to follow a checkpoint is reached at once, so several are tried.
     let seek_and_cancel = "await press('Home');
         for (let presses = 1; presses <= 5; presses += 1) {

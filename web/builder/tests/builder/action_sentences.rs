@@ -2,8 +2,8 @@
 
 mod answers;
 mod attribution;
-mod scope;
 mod rates;
+mod scope;
 
 use shardlab::LABS;
 use shardlab::session::{ActivityBucket, EventView, Session, Time};
