@@ -46,12 +46,7 @@ pub mod panels;
 mod saved;
 
 pub use app::App;
-
-/// Converts the first letter to uppercase.
-fn capitalize(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
-}
+use shardlab_layout::wording::capitalize;
 
 /// Formats a diagnostic, which is lowercase and has no full stop, as a sentence.
 fn format_as_sentence(message: &str) -> String {

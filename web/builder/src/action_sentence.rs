@@ -26,6 +26,7 @@ use self::traffic::{
 };
 use shardlab_base::text::bidi::isolate_rtl;
 use shardlab_layout::unit;
+use shardlab_layout::wording::capitalize;
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{
     ActionEffect, ActionView, Duration, ExecutedCommand, NodeId, Session, Time,
@@ -354,7 +355,7 @@ impl Subject<'_> {
         .into_iter()
         .flatten();
         let sentences: Vec<String> =
-            sentences.map(|text| format!("{}.", capitalize(&text))).collect();
+            sentences.map(|text| format!("{}.", start_sentence(&text))).collect();
         Finding { text: sentences.join(" "), tone: overall_tone(findings) }
     }
 
@@ -390,12 +391,12 @@ impl Subject<'_> {
 }
 
 /// Capitalizes the first word, unless it is a name such as `n2`, `p99` or `user:1`.
-fn capitalize(text: &str) -> String {
+fn start_sentence(text: &str) -> String {
     let first_word = text.split([' ', ',']).next().unwrap_or_default().trim_end_matches(':');
     if first_word.is_empty() || !first_word.chars().all(|letter| letter.is_ascii_lowercase()) {
         return text.into();
     }
-    text[..1].to_ascii_uppercase() + &text[1..]
+    capitalize(text)
 }
 
 /// `n1`, `n1 and n2`, `n1, n2 and n3`, or `4 machines` if `plural` is `machines`.

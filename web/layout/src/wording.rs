@@ -23,6 +23,13 @@ struct Abbreviation {
 const ABBREVIATIONS: [Abbreviation; 2] =
     [Abbreviation { letter: 's', noun: "Shard" }, Abbreviation { letter: 'g', noun: "Group" }];
 
+/// Converts the first letter to upper case, as at the start of a sentence or a person's name.
+#[must_use]
+pub fn capitalize(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}
+
 /// Rounds the times and sizes in a text, and spells out the names of shards and groups. Applying
 /// the function to its own result changes nothing.
 #[must_use]

@@ -1,6 +1,7 @@
 //! Small parts that the labs which place keys on a ring have in common.
 
 use shardlab_layout::point::Point;
+use shardlab_layout::wording::capitalize;
 use wasm_bindgen::JsCast;
 use web_sys::MouseEvent;
 
@@ -18,11 +19,7 @@ pub fn strategy_heading(keyword: &str) -> String {
     if keyword == "ring" {
         return "Hash ring".to_owned();
     }
-    let mut heading = keyword.to_owned();
-    if let Some(initial) = heading.get_mut(..1) {
-        initial.make_ascii_uppercase();
-    }
-    heading
+    capitalize(keyword)
 }
 
 /// The pointer position relative to the stage's SVG.

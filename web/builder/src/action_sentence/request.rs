@@ -3,7 +3,7 @@
 
 use super::title::request_name;
 use super::{
-    ActionKind, Finding, MAX_LISTED, Subject, Tone, capitalize, compare_clusters, overall_tone,
+    ActionKind, Finding, MAX_LISTED, Subject, Tone, compare_clusters, overall_tone, start_sentence,
     time,
 };
 use shardlab_layout::unit::truncate;
@@ -123,7 +123,7 @@ fn refusal(session: &Session, action: &ActionView) -> Option<Finding> {
 
 fn sentence(engine_text: &str) -> String {
     truncate(
-        format!("{}.", capitalize(readable(engine_text).trim_end_matches('.'))),
+        format!("{}.", start_sentence(readable(engine_text).trim_end_matches('.'))),
         MAX_ANSWER_CHARS,
     )
 }

@@ -7,7 +7,7 @@
 mod operations;
 
 use super::ActionKind::{self, Cure, Fault, Request, Setting, Topology};
-use super::{Voice, capitalize, list};
+use super::{Voice, list, start_sentence};
 use shardlab_layout::unit::{self, truncate};
 use shardlab_layout::wording::readable;
 use shardlab_runtime::scenario::Command;
@@ -43,7 +43,7 @@ impl Phrase {
         Self {
             kind,
             active: format!("{verb} {object}{rest}"),
-            narrated: capitalize(&format!("{subject} {verb}{rest}")),
+            narrated: start_sentence(&format!("{subject} {verb}{rest}")),
         }
     }
 

@@ -19,6 +19,7 @@ use leptos::prelude::*;
 use shardlab_lab_transactions::contention::ContentionView;
 use shardlab_lab_transactions::inspect::{DatabaseView, IsolationView};
 use shardlab_lab_transactions::view_model;
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::{highlights_part, machine_buttons};
 use shardlab_ui::closeup::publish_name_colors;
 use shardlab_ui::closeup::{CloseupOptions, is_hidden};
@@ -26,7 +27,6 @@ use shardlab_ui::picture::watch_nodes;
 use shardlab_ui::player::Player;
 
 use crate::chart::hue;
-use crate::labels::capitalize;
 use crate::{columns, story};
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {

@@ -11,6 +11,7 @@ use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
 use shardlab_lab_transactions::verdict::AnomalyFinding;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 use shardlab_layout::unit;
+use shardlab_layout::wording::capitalize;
 
 /// A text and its color.
 #[derive(Debug, PartialEq, Eq)]
@@ -19,11 +20,6 @@ pub struct StyledText {
     /// empty.
     pub class: &'static str,
     pub text: String,
-}
-
-pub(crate) fn capitalize(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
 }
 
 #[must_use]

@@ -10,6 +10,7 @@ use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, VersionP
 use shardlab_lab_transactions::message::{StepError, StepResult};
 use shardlab_lab_transactions::step::SessionStep;
 use shardlab_lab_transactions::view_model;
+use shardlab_layout::wording::capitalize;
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{ActionView, Session};
 use shardlab_ui::lab::ActionWording;
@@ -38,7 +39,7 @@ fn describe_actions(run: &Session) -> Vec<ActionWording> {
             format!("{}: {}", story::actor(&db, step.session), step.step.text())
         } else if let Some(level) = level_chosen_at(&db, index) {
             sentence.insert_str(0, "The rows were reset for another try. ");
-            format!("You switched to {}", labels::capitalize(&level.replace('-', " ")))
+            format!("You switched to {}", capitalize(&level.replace('-', " ")))
         } else {
             "You started over".to_owned()
         };
@@ -107,7 +108,7 @@ fn consequence(db: &DatabaseView, graph: &[Dependency], index: usize) -> String 
             "The database aborted {session} to keep the result serializable. {}",
             roster.unwrap_or_default()
         ),
-        _ => return format!("{}.", labels::capitalize(&labels::step_result(step).text)),
+        _ => return format!("{}.", capitalize(&labels::step_result(step).text)),
     };
     match step.blocked_by.last() {
         Some(holder) => format!("It waited for {holder}. {}", sentence.trim_end()),

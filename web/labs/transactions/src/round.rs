@@ -14,9 +14,10 @@ use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{StepError, StepResult};
 use shardlab_lab_transactions::step::SessionStep;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::player::session::{Duration, PlannedStatement, Time};
 
-use super::labels::{self, StyledText, capitalize};
+use super::labels::{self, StyledText};
 use super::story;
 
 /// The index of the latest round's first step.

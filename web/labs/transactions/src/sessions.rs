@@ -13,12 +13,13 @@ use shardlab_builder::challenges::RESET_SESSION;
 use shardlab_lab_transactions::inspect::DatabaseView;
 use shardlab_lab_transactions::level::LEVELS;
 use shardlab_layout::picture::model::{Note, Tone};
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::picture::{NodeCard, watch_nodes};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
 use super::controls::{STEP_GAP, SessionControls, run_steps};
-use super::{chains, labels, narration, replica_list, round, schedule, story};
+use super::{chains, narration, replica_list, round, schedule, story};
 
 const MAX_SHOWN_VERSIONS: usize = 2;
 const SERIALIZABLE: &str = "serializable";
@@ -177,7 +178,7 @@ impl Stage {
                     aria-pressed=move || (self.level.get() == keyword).to_string()
                     on:click=move |_| self.choose_level(keyword)
                 >
-                    {labels::capitalize(&keyword.replace('-', " "))}
+                    {capitalize(&keyword.replace('-', " "))}
                 </button>
             }
         };

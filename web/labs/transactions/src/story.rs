@@ -7,8 +7,7 @@
 
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, VersionChainView, VersionPosition};
-
-use super::labels::capitalize;
+use shardlab_layout::wording::capitalize;
 
 const NOBODY_ON_CALL: &str = "Nobody is on call.";
 pub(crate) const SKEW_CAUSE: &str = "Each saw the other on call and went off call.";

@@ -7,6 +7,7 @@
 
 use super::join_names;
 use crate::comparison::{ComparedMetric, MetricCell, Rank};
+use crate::wording::capitalize;
 
 /// Describes up to two metrics that appear in expectations and differ between clusters.
 /// `primary` holds the metrics of the main comparison table, each with one cell per cluster.
@@ -62,9 +63,7 @@ fn describe_metric(metric: &ComparedMetric, cluster_names: &[String]) -> Option<
         let phrases: Vec<String> = values.iter().map(NamedValue::phrase).collect();
         join_names(&phrases.iter().map(String::as_str).collect::<Vec<_>>())
     };
-    let title = metric.title();
-    let (initial, rest) = title.split_at(title.chars().next().map_or(0, char::len_utf8));
-    Some(format!("{}{rest}: {text}.", initial.to_uppercase()))
+    Some(format!("{}: {text}.", capitalize(&metric.title())))
 }
 
 /// Sums up many values by the one that differs from all others, or else by their range.

@@ -10,6 +10,7 @@ use std::ops::Range;
 
 use shardlab_layout::picture::model::Node;
 use shardlab_layout::unit;
+use shardlab_layout::wording::capitalize;
 use shardlab_runtime::client::display::LatestRequest;
 
 use super::{Board, BoardContext, Card, MAX_ROWS, Tile, TimeAxis, answer_tile, request_period};
@@ -203,10 +204,7 @@ fn clock_note(
 /// Capitalizes a person's name, such as `ann`, as the narration does. A machine's name has a digit.
 pub(super) fn display_name(name: &str) -> String {
     let is_person = name.chars().all(char::is_alphabetic);
-    match name.split_at_checked(1) {
-        Some((initial, rest)) if is_person => initial.to_uppercase() + rest,
-        _ => name.to_owned(),
-    }
+    if is_person { capitalize(name) } else { name.to_owned() }
 }
 
 /// Spells the clients' names in `sentence` as their cards do.

@@ -6,11 +6,11 @@
 
 use std::ops::RangeInclusive;
 
-use crate::capitalize;
 use shardlab_layout::chart::{AxisSpec, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::comparison_spec::CurveSpec;
 use shardlab_layout::placement_comparison::{VARIATION_CURVE, VNODES_PARAMETER};
 use shardlab_layout::scaling::{self, fit};
+use shardlab_layout::wording::capitalize;
 use shardlab_runtime::scenario::evidence::Claim;
 use shardlab_worker::parameter_sweep::VariantResult;
 

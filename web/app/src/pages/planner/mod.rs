@@ -8,10 +8,11 @@ mod load_test;
 
 use leptos::prelude::*;
 use shardlab_capacity::{Plan, Table};
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::url::PLANNER_ROUTE;
 
 use super::site_header::SiteHeader;
-use crate::{capitalize, format_as_sentence};
+use crate::format_as_sentence;
 use form::Form;
 
 /// The label and link parameters of each example.

@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::{CloseupView, ShardTraffic, closeup_view};
 use shardlab_layout::unit;
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::CloseupOptions;
 use shardlab_ui::player::Player;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
@@ -66,9 +67,8 @@ fn members(scenario: &str) -> Vec<String> {
 fn visitor(model: &CloseupView, last_latency_micros: Option<i64>) -> Option<Visitor> {
     let statement = model.statement.as_ref()?;
     let subject = statement.text.split('\'').nth(1).unwrap_or(&statement.text);
-    let mut letters = statement.client.chars();
     Some(Visitor {
-        name: letters.next()?.to_uppercase().chain(letters).collect(),
+        name: capitalize(&statement.client),
         subject: subject.to_owned(),
         color: model.name_colors.get(subject).copied(),
         asked_shards: statement.asked_shards.clone(),

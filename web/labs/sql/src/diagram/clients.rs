@@ -3,8 +3,9 @@
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::SETUP_CLIENT;
 use shardlab_lab_sql::inspect::journal::{Ending, Exchange, ScriptedStatement};
+use shardlab_layout::wording::capitalize;
 
-use super::{Scene, capitalize, name_color};
+use super::{Scene, name_color};
 
 /// A client's latest statement, together with the earlier ones of its transaction block.
 pub(super) struct Request<'s> {

@@ -254,11 +254,6 @@ fn column_names(grid: Option<&Grid>) -> AnyView {
     view! { <div class="diagram-columns">{names}</div> }.into_any()
 }
 
-fn capitalize(word: &str) -> String {
-    let mut letters = word.chars();
-    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
-}
-
 /// The position of `moment` between `start` and `end`, as a CSS percentage.
 fn percent(moment: u64, start: u64, end: u64) -> String {
     let share = moment.saturating_sub(start) as f64 / end.saturating_sub(start).max(1) as f64;

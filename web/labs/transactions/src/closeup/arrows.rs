@@ -9,8 +9,7 @@ use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, VersionPosition};
 use shardlab_lab_transactions::step::SessionStep;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
-
-use crate::labels::capitalize;
+use shardlab_layout::wording::capitalize;
 
 /// A dependency between two statements.
 pub(super) struct Arrow {

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::inspect::DatabaseView;
+use shardlab_layout::wording::capitalize;
 
 use super::statements::{MAX_ROWS, dependencies};
 use crate::chart::hue;
-use crate::labels::capitalize;
 use crate::schedule::latest_steps;
 
 /// `None` if there are no arrows.

@@ -10,12 +10,12 @@ use leptos::prelude::*;
 use shardlab_lab_transactions::explain::{LockPlace, SessionLockView};
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, RowVersionView};
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::{Player, Target};
 
 use crate::chains::{chip, collects_early, is_current, version_in_snapshot};
 use crate::chart::hue;
-use crate::labels::capitalize;
 use crate::story;
 
 pub(super) const MAX_ROWS: usize = 4;

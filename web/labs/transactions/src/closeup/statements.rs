@@ -5,6 +5,7 @@ use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{StepError, StepResult};
 use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::is_hidden;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
@@ -80,7 +81,7 @@ fn head(player: Player, db: &DatabaseView, session: usize) -> AnyView {
     };
     view! {
         <div class="txn-head" style=("--hue", hue(session)) data-evidence=is_highlighted>
-            <b>{labels::capitalize(&name)}</b>" "<span class=class>{status}</span>
+            <b>{capitalize(&name)}</b>" "<span class=class>{status}</span>
         </div>
     }
     .into_any()
@@ -133,7 +134,7 @@ fn card(
         }
     });
     let (class, result) = if end_row.is_some() {
-        ("waiting", format!("waited for {}", labels::capitalize(&step.blocked_by.join(", "))))
+        ("waiting", format!("waited for {}", capitalize(&step.blocked_by.join(", "))))
     } else {
         (result_class, brief_result(db, step))
     };
@@ -205,7 +206,7 @@ fn brief_result(db: &DatabaseView, step: &SessionStepView) -> String {
             format!("→ {}", Vec::from_iter(rows.iter().map(|row| row.value.to_string())).join(", "))
         }
         StepResult::Rows(rows) => format!("→ {}", labels::format_rows(rows, &step.step)),
-        StepResult::Blocked(holder) => format!("waits for {}", labels::capitalize(holder)),
+        StepResult::Blocked(holder) => format!("waits for {}", capitalize(holder)),
         StepResult::Ended { committed: true } => "✓".to_owned(),
         StepResult::Ended { .. } if step.step == SessionStep::Abort => "↩".to_owned(),
         StepResult::Begun | StepResult::RowsAffected(1) | StepResult::Savepoint => String::new(),

@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::inspect::DatabaseView;
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 
 use super::rows::{MAX_ROWS, current_value};
 use crate::chart::hue;
-use crate::labels::capitalize;
 
 const MAX_REPORTS: usize = 3;
 

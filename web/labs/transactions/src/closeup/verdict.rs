@@ -4,8 +4,8 @@ use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::message::{StepError, StepResult};
 use shardlab_lab_transactions::verdict::{AnomalyFinding, Phenomenon};
+use shardlab_layout::wording::capitalize;
 
-use crate::labels::capitalize;
 use crate::round::{self, Outcome};
 use crate::story;
 
