@@ -3,6 +3,7 @@
 //! A run of our own database would draw MongoDB with our components and our names. A lesson about a
 //! product therefore describes its components as boxes and arrows, which contain no measurements.
 //! The diagram replaces the run's picture during each beat that highlights one of its parts.
+//! It only introduces the components; the step then shows their mechanism in a run.
 
 use serde::Deserialize;
 use shardlab_runtime::scenario::evidence::Target;
@@ -26,6 +27,8 @@ pub struct DiagramBox {
     pub name: String,
     /// A second line of text.
     pub note: Option<String>,
+    /// The name of one of the page's pictograms, such as `router`.
+    pub pictogram: Option<String>,
     /// The left edge, the top edge, the width and the height.
     pub at: [u8; 4],
     /// The shard whose color the box takes.

@@ -7,11 +7,13 @@
 
 mod clients;
 mod groups;
+mod log;
 mod messages;
 mod migration;
 
 pub use clients::{ClientCard, LatestRequest, RequestState};
-pub use groups::{CopyRole, GroupCard, KeyRow, KeyState, ShardCopy};
+pub use groups::{CopyRole, GroupCard, KeyRow, KeyState, ReplicaView, ShardCopy};
+pub use log::LogEntryView;
 pub use messages::{Endpoint, TravellingMessage};
 pub use migration::{MoveStep, MoveView};
 
@@ -38,6 +40,14 @@ const MAX_LOST_WRITES: usize = 3;
 /// The ledger counts lost keys but does not list them, so each frame must search for them.
 /// Beyond this many keys, the picture may give only their number.
 const MAX_KEYS_SEARCHED_FOR_LOSS: usize = 2_000;
+
+/// Stand-ins for generated values. They avoid the words that lessons write, such as `cat`.
+const VALUE_WORDS: [&str; 48] = [
+    "fox", "owl", "bee", "elk", "yak", "hen", "cow", "ram", "bat", "eel", "ant", "ape", "cod",
+    "emu", "gnu", "pig", "pug", "koi", "oak", "elm", "fir", "fig", "nut", "pea", "yam", "sun",
+    "sky", "sea", "bay", "fog", "ice", "hut", "bus", "van", "car", "jet", "ski", "hat", "cap",
+    "cup", "mug", "pot", "pie", "egg", "bun", "gem", "toy", "web",
+];
 
 /// Everything that the close-up draws of one store.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -200,10 +210,11 @@ fn describe_bounds(start: &str, end: Option<&str>) -> String {
     }
 }
 
-/// A generated value has no contents, so the last digits of its stamp stand for it.
+/// A generated value has no contents, so its stamp picks a word to stand for it. Two values may
+/// get the same word, which is why copies are compared by their versions.
 fn short_value(value: &Value) -> String {
     match value {
-        Value::Filler { stamp, .. } => format!("#{}", stamp % 1_000),
+        Value::Filler { stamp, .. } => VALUE_WORDS[*stamp as usize % VALUE_WORDS.len()].into(),
         Value::Text(_) | Value::Tombstone => value.format(),
     }
 }

@@ -1,10 +1,17 @@
 //! The close-up of a bank: the sequence diagram of the latest transfer, beside the accounts, locks
 //! and log records that the transfer has left on each machine.
+//!
+//! The diagram says what has happened, and the cards say what each machine would still know after a
+//! crash. A commit protocol is correct only if the second suffices to finish the first. Protocols
+//! with more state add a part of their own: a saga's plan, Percolator's columns, a chart of clocks,
+//! or the coordinator's replicas.
 
+mod actors;
 mod clocks;
 mod diagram;
 mod labels;
 mod machines;
+mod parallel;
 mod percolator;
 mod phases;
 mod replicas;
@@ -93,6 +100,7 @@ fn watch_transfer(player: Player, bank: Memo<Option<BankView>>) -> Memo<Option<T
     })
 }
 
+/// Names the transfer, and the outcome as its client knows it.
 fn heading(Scene { player, transfer, names, .. }: Scene) -> AnyView {
     let transfer = transfer.get();
     let subject = transfer.as_ref().map(|TransferView { description, .. }| {

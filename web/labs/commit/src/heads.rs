@@ -68,7 +68,7 @@ pub(crate) fn heads(
 }
 
 /// The replicas of each coordinator, oracle and shard.
-fn groups(bank: &BankView) -> impl Iterator<Item = &Vec<BankNodeView>> {
+pub(crate) fn groups(bank: &BankView) -> impl Iterator<Item = &Vec<BankNodeView>> {
     bank.control_groups.iter().chain(bank.shards.iter().map(|shard| &shard.nodes))
 }
 
@@ -114,9 +114,15 @@ fn server_card(
     if replicas.len() > 1 {
         clauses.push(if leader.is_some() { "★ leader" } else { "no leader" }.to_owned());
     } else if clauses.is_empty() && name.ends_with("coordinator") && !node.is_down {
-        // In Percolator, the primary row decides.
-        clauses
-            .push(if bank.protocol == "percolator" { "has no log" } else { "decides" }.to_owned());
+        // In Percolator, the primary row decides, and in a parallel commit the stored intents do.
+        clauses.push(
+            if matches!(bank.protocol, "percolator" | "parallel") {
+                "has no log"
+            } else {
+                "decides"
+            }
+            .to_owned(),
+        );
     }
     if node.fault().is_some() && node.title().len() > MAX_NAME_BESIDE_FAULT {
         // The fault takes the line of the caption.

@@ -17,6 +17,7 @@ mod arrow;
 mod span;
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use shardlab_lab_commit::sequence::{Delivery, LockChange, RowKind, SequenceRow, SequenceView};
 use shardlab_layout::figure::{Figure, centered, text_width};
@@ -36,8 +37,8 @@ const MIN_LINE_PITCH: f64 = 18.0;
 const MAX_LINE_PITCH: f64 = 36.0;
 /// A shorter diagram is spaced as if it had this many lines, so it stays still while it begins.
 const MIN_SPACED_LINES: usize = 11;
-/// The lines of a complete two-phase commit between two shards.
-const TWO_PHASE_LINES: usize = 16;
+/// A close-up shows only this many lines, so that they stay large in a long protocol.
+const RECENT_LINES: usize = 12;
 /// A narrower column gets a small font.
 const WIDE_COLUMN: f64 = 124.0;
 const SPAN_WIDTH: f64 = 12.0;
@@ -60,7 +61,8 @@ impl Columns {
         self.pitch < WIDE_COLUMN
     }
 
-    fn x(self, column: usize) -> f64 {
+    /// The horizontal position of a lifeline.
+    pub(crate) fn x(self, column: usize) -> f64 {
         (self.left + (column as f64 + 0.5) * self.pitch).round()
     }
 
@@ -143,13 +145,17 @@ pub(crate) fn diagram(sequence: &SequenceView, size: Size) -> Figure {
 pub(crate) type FlightProgress = BTreeMap<u32, f64>;
 
 /// Like [`diagram`], but with a constant spacing, and without the oldest lines if they do not fit.
+/// The lines move closer together if that is needed to keep `first_needed_row` in view.
 pub(crate) fn newest_part(
     sequence: &SequenceView,
     size: Size,
     flights: &FlightProgress,
     shows_logs: bool,
+    first_needed_row: Option<usize>,
 ) -> Drawing {
-    let pitch = line_pitch(size, TWO_PHASE_LINES);
+    let needed_lines =
+        first_needed_row.map_or(0, |row| line_count(sequence) + 1 - lines(sequence)[row]);
+    let pitch = line_pitch(size, needed_lines.max(RECENT_LINES));
     let capacity = ((size.height - HEAD_HEIGHT) / pitch).round() as usize;
     let hidden_lines = line_count(sequence).saturating_sub(capacity.max(3));
     let mut drawing = draw(sequence, size.width, pitch, hidden_lines, flights, shows_logs);
@@ -173,6 +179,8 @@ pub(crate) struct Drawing {
     pub(crate) labels: BTreeMap<usize, Rect>,
     /// The vertical position of each row, followed by that of the bottom edge.
     pub(crate) row_ys: Vec<f64>,
+    /// The positions in `figure.shapes` of each visible row's arrow or box, by row index.
+    pub(crate) row_shapes: BTreeMap<usize, Range<usize>>,
 }
 
 fn draw(
@@ -206,14 +214,17 @@ fn draw(
     if first_visible > 0 {
         diagram.figure.text("start small", 0.0, HEAD_HEIGHT + 5.0, "↑ earlier");
     }
+    let mut row_shapes = BTreeMap::new();
     for index in first_visible..sequence.rows.len() {
         diagram.time(index);
+        let first_shape = diagram.figure.shapes.len();
         diagram.row(index);
+        row_shapes.insert(index, first_shape..diagram.figure.shapes.len());
     }
     if sequence.is_truncated {
         diagram.figure.text("", width / 2.0, bottom + 10.0, "Some events are not shown.");
     }
-    Drawing { figure: diagram.figure, labels: diagram.labels, row_ys: diagram.row_ys }
+    Drawing { figure: diagram.figure, labels: diagram.labels, row_ys: diagram.row_ys, row_shapes }
 }
 
 /// The diagram as text, for screen readers.

@@ -2,8 +2,12 @@
 //!
 //! Each row is one ID, in the order of issue. A line leads from it to its place among the sorted
 //! IDs, so the lines are parallel for a time-ordered scheme and tangled for a random one.
+//!
+//! Two other diagrams can replace this table: `pages` shows where new IDs land in an index, and
+//! `timeline` compares a single generator's IDs with its clock.
 
 mod pages;
+mod timeline;
 
 use leptos::prelude::*;
 use shardlab_lab_ids::view_model::{IdOrder, IdView};
@@ -93,6 +97,7 @@ fn machine_button(player: Player, card: ReadSignal<MachineCard>) -> AnyView {
         move |_| player.toggle_selection(SelectedItem::Node(card.get_untracked().full_name), false);
     view! {
         <button type="button" class="closeup-card" class:down=move || card.read().is_down
+            data-pictogram=move || if card.read().is_down { "bolt" } else { "server" }
             data-node=move || card.get().full_name data-evidence=move || card.read().is_highlighted
             style=("--hue", move || hue_color(card.read().index)) on:click=select>
             <b>{move || card.get().name}</b>" "{move || card.get().status}
@@ -106,12 +111,14 @@ fn issuer_color(id: &IdView) -> String {
     hue_color(id.worker_id.saturating_sub(1) as usize)
 }
 
-/// The index pages if a lesson asks for them and they can be drawn, and otherwise the table.
+/// The index pages if a lesson asks for them and they can be drawn, else the timeline if it suits
+/// the run, and otherwise the table.
 fn diagram(player: Player, model: &Model) -> AnyView {
     let index = highlights_part(player, "pages").then(|| pages::index(model)).flatten();
-    index.unwrap_or_else(|| table(player, model))
+    index.or_else(|| timeline::chart(player, model)).unwrap_or_else(|| table(player, model))
 }
 
+/// The latest IDs twice, as issued and as sorted, with a line between the two places of each.
 fn table(player: Player, model: &Model) -> AnyView {
     let ids = &model.ids.recent[model.ids.recent.len().saturating_sub(MAX_ROWS)..];
     let rows = ids.len().max(MIN_ROWS);
@@ -156,6 +163,7 @@ fn field(part: &IdPart, text: String, is_highlighted: bool) -> AnyView {
     view! { <span data-field=name data-evidence=is_highlighted style=("--bits", bits)>{text}</span> }.into_any()
 }
 
+/// An ID as its generator's name followed by its fields.
 fn issued_row(model: &Model, id: &IdView, is_highlighted: bool) -> AnyView {
     let issuer = issuing_machine(model, id).map(|machine| machine.node.label().to_owned());
     let parts = wording::id_parts(model.scheme, u128::from_be_bytes(id.bytes));

@@ -33,6 +33,7 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     replica_board(player, cluster, board, tree::merkle_inset(player, cluster))
 }
 
+/// Starts with a bare row for each node, and adds the columns that the step asks for.
 fn board(context: BoardContext<'_>) -> Board {
     let keys = Vec::from_iter(context.keys());
     let cleared_by =
@@ -150,7 +151,8 @@ impl Table<'_> {
         let mut notes = Vec::new();
         if is_in_charge {
             notes.push(
-                Tile::new("strong", "coordinator").highlight(self.context.has_part("coordinator")),
+                Tile::new("strong coordinator", "coordinator")
+                    .highlight(self.context.has_part("coordinator")),
             );
         }
         if !self.has_hint_column() {
@@ -254,7 +256,7 @@ impl Table<'_> {
         Some(Tile { parts, ..Tile::new("version", "") })
     }
 
-    /// Shows in each writer's box the version that its write carries.
+    /// Shows in each writer's speech bubble the version that its write carries.
     fn add_client_versions(self, board: &mut Board) {
         for (client, write) in self.cluster.latest_writes.iter().take(MAX_ROWS) {
             let is_highlighted = self.context.has_part_on("stamp", *client);
@@ -384,6 +386,7 @@ fn set_heading(context: BoardContext<'_>, tally: Option<&Tally>, wording: &SetWo
     Tile { description, ..Tile::new(look, title).caption(count) }
 }
 
+/// The cell of a node that counted toward a quorum. `is_shared` says that it is in both sets.
 fn member_cell(answer: Option<&ValueView>, wording: &SetWording, is_shared: bool) -> Tile {
     let text = match answer {
         Some(ValueView::Text(value)) => format!("said {value}"),

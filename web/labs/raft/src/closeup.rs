@@ -41,6 +41,7 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     replica_board(player, cluster, board, ().into_any())
 }
 
+/// Builds the rows with their logs and extra columns. An election or an overlap then amends them.
 fn board(context: BoardContext<'_>) -> Board {
     let mut replicas = view_model::replicas(context.session);
     replicas.retain(|replica| replica.cluster as usize == context.cluster);
@@ -114,6 +115,7 @@ fn board(context: BoardContext<'_>) -> Board {
     board
 }
 
+/// The colors that the narration shares with the picture: those of the terms, or else of the values.
 fn name_colors(group: &GroupCloseup, has_terms: bool) -> BTreeMap<String, String> {
     if has_terms {
         (1..=16).filter_map(|term| Some((format!("term {term}"), term_hue(term)?))).collect()
@@ -139,6 +141,7 @@ fn client_notes(
     notes.collect()
 }
 
+/// Chooses the wording of the messages, so that they mention only what the board shows.
 fn topic(context: BoardContext<'_>, shows_election: bool) -> Topic {
     if shows_election {
         if context.hides("votes") { Topic::Terms } else { Topic::Election }
@@ -161,6 +164,7 @@ fn shows_voters(context: BoardContext<'_>, replicas: &[ReplicaView]) -> bool {
     is_highlighted || is_joint || is_taught
 }
 
+/// The columns after the log. Each appears once it has content or is highlighted.
 fn extra_columns(
     context: BoardContext<'_>,
     group: &GroupCloseup,
@@ -247,6 +251,7 @@ fn legend(context: BoardContext<'_>, rows: &[Card], group: &GroupCloseup) -> Vec
         (has_cell("value filled"), "legend filled", "committed"),
         (has_cell("value outline"), "legend outline", "not known to be committed"),
         (has_cell("value"), "legend stored", "on a crashed node's disk"),
+        (has_cell("covered"), "legend covered", "in the snapshot"),
         (rows.iter().flat_map(|row| &row.cells).any(has_badge), "legend badge", "t1 = term 1"),
         (has_heartbeats, "legend dot", "heartbeat"),
     ];
@@ -320,7 +325,7 @@ impl Row<'_> {
 
     fn role(self) -> Option<Tile> {
         let label = match self.state {
-            _ if self.replica.is_leader() => "★ leader",
+            _ if self.replica.is_leader() => "leader",
             ReplicaState::Crashed | ReplicaState::Paused => self.replica.role?.name(),
             state => state.label(),
         };
@@ -365,14 +370,17 @@ impl Row<'_> {
     /// rest would look like too few.
     fn winning_tally(self, group: &[ReplicaView]) -> Option<String> {
         let leader = self.replica;
-        let received = group.iter().filter(|voter| {
-            let vote = VoteInFlight { voter: voter.id, candidate: leader.id };
-            voter.term == leader.term
-                && voter.voted_for == Some(leader.id)
-                && !self.group.votes_in_flight.contains(&vote)
-        });
+        let received = group.iter().filter(|voter| self.has_vote_of(voter));
         let is_current = group.iter().all(|voter| voter.term <= leader.term);
         is_current.then(|| format!("{} of {} votes", received.count(), leader.voters.len()))
+    }
+
+    /// Whether `voter` has voted for this replica in its present term, and the vote is not in flight.
+    fn has_vote_of(self, voter: &ReplicaView) -> bool {
+        let vote = VoteInFlight { voter: voter.id, candidate: self.replica.id };
+        voter.term == self.replica.term
+            && voter.voted_for == Some(self.replica.id)
+            && !self.group.votes_in_flight.contains(&vote)
     }
 
     /// A read that has been answered is shown only on request.
@@ -401,6 +409,8 @@ impl Row<'_> {
             || (self.has_part("snapshot") && index <= self.details.snapshot_end)
     }
 
+    /// An entry is filled once this very replica knows it to be committed, so the news can be seen
+    /// to spread from the leader to the followers.
     fn cell(self, index: u64, first_visible: u64) -> Tile {
         let Some(entry) = self.details.entries.get(&index) else {
             return self.missing_entry(index, first_visible);
@@ -422,7 +432,7 @@ impl Row<'_> {
                 }
             }
             None if entry.is_duplicate => ("value skipped", "duplicate".to_owned()),
-            None if index <= self.details.snapshot_end => (look, "in snapshot".to_owned()),
+            None if index <= self.details.snapshot_end => ("covered", "in snapshot".to_owned()),
             None if self.has_terms => (look, format!("term {}", entry.term)),
             None => (look, String::new()),
         };

@@ -55,7 +55,8 @@ fn picture(player: Player, store: Memo<StoreCloseup>, style: Style) -> AnyView {
     };
     view! {
         <div class="kv-closeup" class:kv-large-map={style.maps == MapStyle::Large}
-            class:kv-no-maps={style.maps == MapStyle::Hidden} data-role="shards-closeup">
+            class:kv-no-maps={style.maps == MapStyle::Hidden}
+            class:kv-products=style.words.is_product() data-role="shards-closeup">
             {move || key_line::line(player, &store.read(), style)}
             {key_line::split_sliders()}
             {move || maps::row(player, &store.read(), style)}

@@ -1,5 +1,10 @@
 //! The close-up of a storage engine: its latest operation, its tree, its log and its write cost.
 //! An engine with too many keys to name is drawn in the lab's usual picture instead.
+//!
+//! Both engines append a write to the write-ahead log (WAL) first, and bring their sorted
+//! structure to disk later. They therefore share this frame, and `btree` and `lsm` draw only the
+//! structure. Pictograms say what is in memory and what is on disk, because that decides what a
+//! crash destroys.
 
 mod btree;
 mod lsm;
@@ -32,6 +37,7 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     .into_any()
 }
 
+/// The whole close-up. `closeup` has the keys, and `engine` the machine's state and totals.
 fn picture(player: Player, closeup: &EngineCloseup, engine: &EngineView) -> AnyView {
     // A beat about background work leaves out the operation and the status, which would distract.
     let is_quiet = highlights_part(player, "background");
@@ -44,6 +50,7 @@ fn picture(player: Player, closeup: &EngineCloseup, engine: &EngineView) -> AnyV
     let operation = closeup.operation.as_ref().map(|operation| {
         let state = operation.is_pending.then_some("waiting for the disk");
         view! {
+            <b data-pictogram="person">"App"</b>
             <span class="closeup-chip disk-operation" data-evidence=highlights_part(player, "operation")>
                 {operation.text.clone()}
             </span>
@@ -61,7 +68,7 @@ fn picture(player: Player, closeup: &EngineCloseup, engine: &EngineView) -> AnyV
     let bytes =
         (has_bytes || highlights_part(player, "bytes")).then(|| written_bytes(player, closeup));
     view! {
-        <div class="disk-closeup" class:disk-tree-only=is_tree_only data-role="engine-closeup">
+        <div class="disk-closeup hued" class:disk-tree-only=is_tree_only data-role="engine-closeup">
             <div class="disk-heading">
                 {node_chip(player, &engine.node)}{operation}
                 <p data-tone=class data-evidence=highlights_part(player, "status")>{text}</p>
@@ -90,6 +97,7 @@ fn status(closeup: &EngineCloseup, engine: &EngineView) -> Status {
     }
 }
 
+/// A sentence about the checkpoint, flush or compaction that is in progress.
 fn background_work(layout: &EngineLayout) -> Option<String> {
     match layout {
         EngineLayout::Btree(tree) => {
@@ -132,8 +140,8 @@ fn log(player: Player, closeup: &EngineCloseup) -> AnyView {
         count => Some(format!("{count} earlier")),
     };
     view! {
-        <div class="closeup-card" data-evidence=highlights_part(player, "log")>
-            <b>"Write-ahead log"</b><span class="closeup-label">" on disk: the key of each write, oldest first"</span>
+        <div class="closeup-card disk-wal" data-pictogram="disk" data-evidence=highlights_part(player, "log")>
+            <p><b>"Write-ahead log"</b><span class="closeup-label">" on disk, oldest first"</span></p>
             <div class="disk-log"><span class="closeup-label">{note}</span>{entries.collect_view()}</div>
         </div>
     }

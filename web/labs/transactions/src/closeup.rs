@@ -144,16 +144,16 @@ fn database_card(
         let is_revealed = is_highlighted || is_down();
         Some(view! {
             <p class="txn-disk" class:revealed=is_revealed data-evidence=is_highlighted>
-                <span>"On disk"</span>" "<b>{stored}</b>
+                <span data-pictogram="disk">"On disk"</span>" "<b>{stored}</b>
             </p>
         })
     };
     view! {
         <div class="closeup-card txn-database" class:down=is_down class:without-locks=move || hides("locks")
-            class:without-history=move || hides("history")
+            class:without-history=move || hides("history") class:without-bars=move || hides("total")
         >
             <div class="txn-line">
-                <b>"Database"</b>
+                <b data-pictogram="database">"Database"</b>
                 {move || (!hides("machines")).then(|| machine_buttons(player, machines))}
                 {counter}
                 <span class="txn-level" hidden=move || hides("level")

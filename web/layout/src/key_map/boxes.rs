@@ -19,9 +19,10 @@ use crate::unit;
 const MAX_SHARDS: usize = 256;
 /// The map is left out if it has more entries, and so are the boxes of a larger directory.
 const MAX_MAP_ENTRIES: usize = 12;
-const MAP_HEIGHT: f64 = 96.0;
+const MAP_HEIGHT: f64 = 88.0;
 /// The vertical room for an arrow between two tiers.
-const ARROW_HEIGHT: f64 = 40.0;
+const ARROW_HEIGHT: f64 = 32.0;
+const MIN_WIDTH_FOR_PICTOGRAM: f64 = 180.0;
 const GAP: f64 = 6.0;
 
 /// A logical shard or a tenant.
@@ -157,7 +158,11 @@ fn draw_map(
     let frame = centered(area.center().x, area.center().y, width, area.height);
     let title = if is_directory(subject.map) { "Directory" } else { "Shard map" };
     let is_highlighted = subject.is_highlighted("table");
-    scene.marks.push(Mark { is_highlighted, ..Mark::new("map", "panel", frame, title) });
+    scene.marks.push(Mark {
+        is_highlighted,
+        pictogram: Some("map"),
+        ..Mark::new("map", "panel", frame, title)
+    });
     let row = skip(inset(frame, 12.0, 11.0), 22.0);
     let entries = cards::grid(row, partitions.len(), partitions.len());
     for (partition, entry) in partitions.iter().zip(&entries) {
@@ -222,14 +227,19 @@ fn amounts(map: &KeyMap, index: usize, boxes: usize) -> Vec<String> {
     }
 }
 
+/// Draws a shard or a tenant with as much as fits: its name, a pictogram, and its keys or their
+/// number.
 fn draw_box(scene: &mut Scene, subject: Subject<'_>, partition: &Partition<'_>, frame: Rect) {
     let map = subject.map;
     let has_chips = map.has_named_keys() && frame.width >= 100.0;
     let is_narrow = has_chips && frame.width < 300.0;
-    let class = match (has_chips, partition.has_moved() && subject.is_highlighted("moved")) {
-        (true, _) => "box open",
-        (false, true) => "box arrived",
-        (false, false) => "box",
+    let has_arrived = partition.has_moved() && subject.is_highlighted("moved");
+    let class = if has_chips {
+        "box open"
+    } else if has_arrived {
+        "box arrived"
+    } else {
+        "box"
     };
     let name =
         if is_narrow { partition.short_name.as_str() } else { partition.name_within(frame.width) };
@@ -240,12 +250,15 @@ fn draw_box(scene: &mut Scene, subject: Subject<'_>, partition: &Partition<'_>, 
     if !map.has_named_keys() && !map.is_sampled() && frame.width >= 125.0 {
         mark.note = unit::quantity(partition.keys.len() as u64, "keys");
     }
+    if frame.width >= MIN_WIDTH_FOR_PICTOGRAM && frame.height >= 22.0 && !is_narrow {
+        mark.pictogram = Some(if is_directory(map) { "person" } else { "database" });
+    }
     scene.marks.push(mark);
     if !has_chips {
         return;
     }
     // The chips share the room to the right of the name, in a second row if they must.
-    let name_width = 10.0 * name.chars().count() as f64 + if is_narrow { 16.0 } else { 28.0 };
+    let name_width = 10.0 * name.chars().count() as f64 + if is_narrow { 16.0 } else { 48.0 };
     let room = Rect { x: frame.x + name_width, width: frame.width - name_width - 4.0, ..frame };
     let width = subject.chip_width();
     let per_row = ((room.width / (width + 4.0)) as usize).max(1);

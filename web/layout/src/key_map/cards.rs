@@ -19,14 +19,61 @@ const GAP: f64 = 8.0;
 const CHIP_GAP: f64 = 4.0;
 const LINE_HEIGHT: f64 = 20.0;
 const MIN_COLUMN_PITCH: f64 = 76.0;
-/// A narrower card has its amount below its name.
-const MIN_WIDTH_FOR_ONE_LINE: f64 = 240.0;
+const PICTOGRAM_SIZE: f64 = 40.0;
+/// A narrower card needs all its room for text.
+const MIN_WIDTH_FOR_PICTOGRAM: f64 = 116.0;
+/// A card that is at least this wide and at most this high has its name and amount in one line.
+const FLAT_CARD: Size = Size { width: 280.0, height: 110.0 };
 /// The height of a card that has a bar instead of chips.
 const BARE_CARD_HEIGHT: f64 = 62.0;
 /// Three columns of six cards. Further nodes are only counted.
 const MAX_STACKED_CARDS: usize = 18;
 /// The close-up's font is this much wider than the one that `text_width` assumes.
 const TEXT_SCALE: f64 = 1.25;
+
+/// The frames of a card's parts.
+struct CardParts {
+    pictogram: Option<Rect>,
+    name: Rect,
+    amount: Rect,
+    amount_class: &'static str,
+    /// The room for chips, boxes or a bar.
+    contents: Rect,
+}
+
+impl CardParts {
+    /// Divides the inside of a card. A flat card has its pictogram to the left of everything else,
+    /// whereas an upright one has it above the contents, beside two lines of text.
+    fn new(inner: Rect) -> Self {
+        const NAME_WIDTH: f64 = 110.0;
+        let indented =
+            |area: Rect, by: f64| Rect { x: area.x + by, width: area.width - by, ..area };
+        let lowered =
+            |area: Rect, by: f64| Rect { y: area.y + by, height: area.height - by, ..area };
+        let corner = Rect { width: PICTOGRAM_SIZE, height: PICTOGRAM_SIZE, ..inner };
+        if inner.width >= FLAT_CARD.width && inner.height <= FLAT_CARD.height {
+            let beside = indented(inner, PICTOGRAM_SIZE + 12.0);
+            let name = Rect { height: LINE_HEIGHT, ..beside };
+            return Self {
+                pictogram: Some(Rect { height: inner.height.min(BARE_CARD_HEIGHT), ..corner }),
+                name,
+                amount: indented(name, NAME_WIDTH),
+                amount_class: "amount trailing",
+                contents: lowered(beside, LINE_HEIGHT + GAP),
+            };
+        }
+        let pictogram = (inner.width >= MIN_WIDTH_FOR_PICTOGRAM).then_some(corner);
+        let indent = pictogram.map_or(0.0, |frame| frame.width + CHIP_GAP);
+        let name = Rect { height: LINE_HEIGHT, ..indented(inner, indent) };
+        Self {
+            pictogram,
+            name,
+            amount: Rect { y: name.y + LINE_HEIGHT, ..name },
+            amount_class: "amount",
+            contents: lowered(inner, 2.0 * LINE_HEIGHT + GAP),
+        }
+    }
+}
 
 /// Divides `area` into `count` equal cells, row by row.
 pub(super) fn grid(area: Rect, count: usize, columns: usize) -> Vec<Rect> {
@@ -85,26 +132,15 @@ pub(super) fn draw_column(
     amounts: &[String],
 ) -> Rect {
     let inner =
-        if frame.width >= 150.0 { inset(frame, 14.0, 12.0) } else { inset(frame, 6.0, 8.0) };
+        if frame.width >= 170.0 { inset(frame, 14.0, 12.0) } else { inset(frame, 6.0, 8.0) };
     draw_card(scene, subject, index, frame, inner);
-    let (class, line) = amount_line(inner);
+    let CardParts { amount: line, amount_class: class, contents, .. } = CardParts::new(inner);
     // Counting every digit as wide as the others makes similar nodes choose the same form.
     let fits = |text: &&String| text.chars().count() as f64 * 8.2 <= line.width;
     let text = amounts.iter().find(fits).or(amounts.last()).map_or("", String::as_str);
     let amount = Mark::new(format!("node {index:02} amount"), class, line, text);
     scene.marks.push(Mark { is_highlighted: subject.is_highlighted("shares"), ..amount });
-    let top = line.y + LINE_HEIGHT + GAP;
-    Rect { y: top, height: (inner.y + inner.height - top).max(1.0), ..inner }
-}
-
-/// The class and the frame of a card's amount, which stands beside the name if there is room.
-fn amount_line(inner: Rect) -> (&'static str, Rect) {
-    let line = Rect { height: LINE_HEIGHT, ..inner };
-    if inner.width >= MIN_WIDTH_FOR_ONE_LINE {
-        ("amount trailing", Rect { x: line.x + 130.0, width: line.width - 130.0, ..line })
-    } else {
-        ("amount", Rect { y: line.y + LINE_HEIGHT, ..line })
-    }
+    Rect { height: contents.height.max(1.0), ..contents }
 }
 
 /// The number of keys that fills a bar. It is a round number, so that a small change in the
@@ -116,6 +152,7 @@ pub(super) fn full_scale(map: &KeyMap) -> u64 {
     scales.find(|scale| *scale >= fullest).unwrap_or(100 * tenth)
 }
 
+/// Adds a node's bar, and on top of it the part that the latest change brought.
 pub(super) fn push_bars(scene: &mut Scene, index: usize, whole: Rect, received: Rect) {
     for (class, frame) in [("bar", whole), ("bar received", received)] {
         let bar = Mark::new(format!("node {index:02} {class}"), class, frame, "");
@@ -149,6 +186,7 @@ pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, frames: &[Rect]) {
     count_hidden(scene, subject.map, frames.len());
 }
 
+/// Says in a corner how many nodes have no card.
 pub(super) fn count_hidden(scene: &mut Scene, map: &KeyMap, drawn: usize) {
     let hidden = map.nodes.len() - drawn;
     if hidden > 0 {
@@ -181,9 +219,11 @@ pub(super) fn status(subject: Subject<'_>, index: usize) -> Note {
     Note::new(Tone::Neutral, text)
 }
 
+/// Draws a card's background, pictogram, name and status. `inner` is `frame` without its margins.
 fn draw_card(scene: &mut Scene, subject: Subject<'_>, index: usize, frame: Rect, inner: Rect) {
     let (node, status) = (&subject.map.nodes[index], status(subject, index));
     let class = match status.tone {
+        Tone::Fault if !subject.statuses.contains_key(&node.full_name) => "node overfull",
         Tone::Fault => "node fault",
         Tone::Waiting => "node waiting",
         _ if !node.is_member => "node pending",
@@ -192,6 +232,7 @@ fn draw_card(scene: &mut Scene, subject: Subject<'_>, index: usize, frame: Rect,
     let abbreviation = status
         .text
         .replace("remainder", "rem.")
+        .replace("crashed", "down")
         .replace("in rack", "rack")
         .replace("not in use", "idle");
     let card = Mark {
@@ -206,17 +247,30 @@ fn draw_card(scene: &mut Scene, subject: Subject<'_>, index: usize, frame: Rect,
         action: Some(Action::Select(node.full_name.clone())),
         ..Mark::new(format!("node {index:02}"), class, frame, "")
     };
-    let line = Rect { height: LINE_HEIGHT, width: inner.width + 6.0, ..inner };
+    let parts = CardParts::new(inner);
+    scene.marks.extend(parts.pictogram.map(|frame| machine(subject, index, frame)));
+    let line = Rect { width: parts.name.width + 6.0, ..parts.name };
     let heading = Mark {
         hue: Some(index),
-        note: match frame.width {
-            ..70.0 => String::new(),
-            ..150.0 => abbreviation,
+        note: match line.width {
+            ..58.0 => String::new(),
+            ..128.0 => abbreviation,
             _ => status.text,
         },
         ..Mark::new(format!("node {index:02} (heading)"), "heading", line, &node.name)
     };
     scene.marks.extend([card, heading]);
+}
+
+/// A node's pictogram: a server in its color, or a bolt while it is down or cut off.
+fn machine(subject: Subject<'_>, index: usize, frame: Rect) -> Mark {
+    let status = subject.statuses.get(&subject.map.nodes[index].full_name);
+    let has_failed = status.is_some_and(|status| status.tone == Tone::Fault);
+    Mark {
+        hue: Some(index),
+        pictogram: Some(if has_failed { "bolt" } else { "server" }),
+        ..Mark::new(format!("node {index:02} pictogram"), "machine", frame, "")
+    }
 }
 
 /// The ways to state a node's amount, longest first.
@@ -249,7 +303,7 @@ fn amount_text(map: &KeyMap, node: &NodeLoad, width: f64) -> String {
 /// Draws a node's count, with a bar if its keys have no chips, and returns the room left below.
 fn draw_amount(scene: &mut Scene, subject: Subject<'_>, index: usize, inner: Rect) -> Rect {
     let (map, node) = (subject.map, &subject.map.nodes[index]);
-    let (class, line) = amount_line(inner);
+    let CardParts { amount: line, amount_class: class, contents, .. } = CardParts::new(inner);
     let amount = Mark::new(
         format!("node {index:02} amount"),
         class,
@@ -258,24 +312,23 @@ fn draw_amount(scene: &mut Scene, subject: Subject<'_>, index: usize, inner: Rec
     );
     scene.marks.push(Mark { is_highlighted: subject.is_highlighted("shares"), ..amount });
 
-    let (top, bottom) = (line.y + LINE_HEIGHT + 2.0, inner.y + inner.height);
-    let below = Rect { y: top + 6.0, height: bottom - top - 6.0, ..inner };
     if map.has_named_keys() {
-        return below;
+        return contents;
     }
-    let height = (bottom - top - 2.0).clamp(4.0, 20.0);
+    // A bar stands closer to the text than chips do.
+    let (top, height) = (contents.y - 5.0, (contents.height + 3.0).clamp(4.0, 20.0));
     // The limit must fit on the card even if every node is below it.
     let full_scale = full_scale(map).max(subject.key_limit().unwrap_or(0));
-    let length = |copies: u64| inner.width * copies as f64 / full_scale as f64;
+    let length = |copies: u64| contents.width * copies as f64 / full_scale as f64;
     if let Some(limit) = subject.key_limit() {
-        let room = Rect { x: inner.x, y: top, width: length(limit), height };
+        let room = Rect { x: contents.x, y: top, width: length(limit), height };
         scene.marks.push(Mark::new(format!("node {index:02} limit"), "limit", room, ""));
     }
-    let whole = Rect { x: inner.x, y: top, width: length(node.copies), height };
+    let whole = Rect { x: contents.x, y: top, width: length(node.copies), height };
     let received = length(node.received.min(node.copies));
     let new_part = Rect { x: whole.x + whole.width - received, width: received, ..whole };
     push_bars(scene, index, whole, new_part);
-    below
+    contents
 }
 
 /// A key on a card, before the room for its note is known.
@@ -338,6 +391,8 @@ pub(super) fn chip(subject: Subject<'_>, index: usize, key: &PlacedKey) -> Optio
 
 /// Places chips like words in a paragraph, and returns the frames of those that fit.
 fn flow(chips: &[Chip], area: Rect, height: f64) -> Vec<Rect> {
+    // Large chips stand far enough apart for the outlines of highlights.
+    let gap = if height > CHIP_HEIGHT { GAP } else { CHIP_GAP };
     let (mut x, mut y) = (area.x, area.y);
     let frames = chips.iter().map_while(|Chip { mark, .. }| {
         let note =
@@ -345,10 +400,10 @@ fn flow(chips: &[Chip], area: Rect, height: f64) -> Vec<Rect> {
         let text = mark.text.chars().count() as f64 * super::MONOSPACE_CHAR_WIDTH;
         let width = text + note + height - 16.0;
         if x > area.x && x + width > area.x + area.width {
-            (x, y) = (area.x, y + height + CHIP_GAP);
+            (x, y) = (area.x, y + height + gap);
         }
         let frame = Rect { x, y, width: width.min(area.width), height };
-        x += width + CHIP_GAP;
+        x += width + gap;
         let is_note_cut = note > 0.0 && width > area.width;
         (y + height <= area.y + area.height && !is_note_cut).then_some(frame)
     });
@@ -383,17 +438,7 @@ fn draw_chips(
 ) -> f64 {
     let mut chips =
         Vec::from_iter(subject.map.keys.iter().filter_map(|key| chip(subject, index, key)));
-    let line_pitch = (area.height / chips.len().max(1) as f64).min(CHIP_HEIGHT * 2.0);
-    let mut frames = if subject.hides("diagram") && line_pitch >= CHIP_HEIGHT + CHIP_GAP {
-        // Cards that stand alone have room to list their keys as the rows of a table.
-        let lines = Rect { height: line_pitch * chips.len() as f64 - GAP, ..area };
-        for chip in &mut chips {
-            chip.mark.note.clone_from(&chip.short_note);
-        }
-        grid(lines, chips.len(), 1)
-    } else {
-        fit(&mut chips, area)
-    };
+    let mut frames = fit(&mut chips, area);
     let bottom = frames.last().map_or(area.y, |last| last.y + last.height);
     // The last chip that fits gives up its place to the count of those that are hidden.
     if frames.len() < chips.len()

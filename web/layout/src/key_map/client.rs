@@ -1,4 +1,8 @@
 //! A client, with an arrow to each node that its latest requests really went to.
+//!
+//! A client is a person with a speech bubble, which quotes the request and its answer. The arrows
+//! show what a strategy costs: a scan under hashing has one to every node, but under ranges often
+//! just one.
 
 use shardlab_base::NodeId;
 use shardlab_placement_view::KeyRequest;
@@ -45,8 +49,9 @@ pub(super) fn draw(
     } else {
         wording::request_with_answer(latest)
     };
-    let frame = centered(center.x, center.y, 400.0, HEIGHT);
-    scene.marks.push(Mark { note, ..Mark::new("client", "client", frame, &latest.client) });
+    let frame = centered(center.x, center.y, 416.0, HEIGHT);
+    let client = Mark::new("client", "client", frame, &latest.client);
+    scene.marks.push(Mark { note, pictogram: Some("person"), ..client });
     if subject.is_highlighted("cached") && !subject.is_highlighted("client") {
         return;
     }
@@ -54,7 +59,7 @@ pub(super) fn draw(
         for (attempt, contact) in request.contacts.iter().enumerate() {
             let Some(end) = target(request, contact.node) else { continue };
             let start = Point::new(
-                center.x + (end.x - center.x) * 0.25,
+                center.x + (end.x - center.x) * 0.15,
                 center.y + (HEIGHT / 2.0).copysign(end.y - center.y),
             );
             let id = format!("request {index} {attempt}");

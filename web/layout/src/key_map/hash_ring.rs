@@ -20,7 +20,9 @@ use crate::point::{Point, Rect, ring_angle};
 use crate::ring::{self, Token, spread_angles};
 
 /// Half the thickness of the colored band.
-const HALF_BAND: f64 = 6.0;
+const HALF_BAND: f64 = 9.0;
+/// The share of the radius that the sectors leave free for the caption.
+const HUB_SHARE: f64 = 0.42;
 /// More tokens than this are not labelled with their positions.
 const MAX_LABELLED_TOKENS: usize = 8;
 const MAX_KEY_DOTS: usize = 300;
@@ -34,6 +36,7 @@ struct Ring<'a> {
     radius: f64,
 }
 
+/// Draws the largest ring that leaves room in `area` for the keys around it.
 pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, tokens: &[RingToken], area: Rect) {
     let radius = if subject.map.has_named_keys() {
         (area.height / 2.0 - CHIP_HEIGHT).min(area.width / 2.0 - subject.chip_width()) - 22.0
@@ -108,7 +111,8 @@ impl Ring<'_> {
         }
     }
 
-    /// Colors each arc by its owner, adds a halo to the highlighted ones, and marks position 0.
+    /// Colors each arc by its owner, and marks position 0. A pale sector inside each arc shows the
+    /// owner's share as an area, and is stronger if the owner is highlighted.
     fn draw_arcs(self, scene: &mut Scene) {
         let map = self.subject.map;
         let tokens = Vec::from_iter(self.tokens.iter().filter_map(|token| {
@@ -121,11 +125,16 @@ impl Ring<'_> {
         {
             scene.stroke(&hue.to_string(), "area", Some(hue), data);
         }
+        let hub = self.radius * HUB_SHARE;
+        let sectors = ring::bands_by_hue(&slices, self.center, hub, inner);
+        for (hue, data) in sectors.into_iter().enumerate() {
+            scene.stroke(&hue.to_string(), "area sector", Some(hue), data);
+        }
         for (index, node) in map.nodes.iter().enumerate() {
             if self.subject.is_node_highlighted(index)
                 || self.subject.is_highlighted(&format!("arc {}", node.name))
             {
-                let data = ring::band_path(&slices, index, self.center, inner - 7.0, outer + 7.0);
+                let data = ring::band_path(&slices, index, self.center, hub, inner);
                 scene.stroke(&node.name, "area halo", Some(index), data);
             }
         }
@@ -134,7 +143,7 @@ impl Ring<'_> {
         // many tokens one is always near, so the label is drawn regardless.
         let is_near_zero = |token: &RingToken| ring_angle(token.position).cos() > 0.92;
         if self.tokens.len() > 4 * MAX_LABELLED_TOKENS || !self.tokens.iter().any(is_near_zero) {
-            let Point { x, y } = self.at(0.0, -28.0);
+            let Point { x, y } = self.at(0.0, -36.0);
             scene.label("ring zero", centered(x, y, 40.0, 18.0), "0%");
         }
     }
@@ -144,7 +153,7 @@ impl Ring<'_> {
         let map = self.subject.map;
         let tokens = [self.tokens, &map.pending_tokens].concat();
         let is_labelled = tokens.len() <= MAX_LABELLED_TOKENS;
-        let diameter = if is_labelled && self.radius > 120.0 { 38.0 } else { 28.0 };
+        let diameter = if is_labelled && self.radius > 120.0 { 44.0 } else { 28.0 };
         if tokens.len() as f64 * diameter > 0.7 * TAU * self.radius {
             return;
         }
@@ -189,6 +198,7 @@ impl Ring<'_> {
             .any(|name| self.subject.input(&format!("tokens {name}")).is_some())
     }
 
+    /// A token's disc, which selects its node when pressed.
     fn disc(self, id: &str, index: usize, token: &RingToken, frame: Rect) -> Mark {
         let node = &self.subject.map.nodes[index];
         let class = match self.subject.statuses.get(&node.full_name) {
@@ -255,10 +265,10 @@ impl Ring<'_> {
     /// Draws an arrow inside the ring, from the key's hash to the token of its last owner.
     fn draw_walk(self, scene: &mut Scene, key: &PlacedKey) {
         const SEGMENTS: u32 = 48;
-        const OFFSET: f64 = -15.0;
+        const OFFSET: f64 = -21.0;
         let (start, whole) = (ring_angle(key.position), walk_angle(key, self.tokens));
         // The arrow stops short of the token, whose disc would cover its head.
-        let sweep = (whole - 16.0 / self.radius).max(whole / 2.0);
+        let sweep = (whole - 20.0 / self.radius).max(whole / 2.0);
         let angles =
             (0..=SEGMENTS).map(|step| start + sweep * f64::from(step) / f64::from(SEGMENTS));
         let mut points = vec![self.at(start, 0.0)];

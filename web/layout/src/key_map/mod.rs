@@ -14,6 +14,7 @@
 mod boxes;
 mod cards;
 mod client;
+mod copies;
 mod hash_ring;
 mod lookup;
 mod ranges;
@@ -47,7 +48,6 @@ const FOOTER_HEIGHT: f64 = 48.0;
 const MIN_WIDE_WIDTH: f64 = 780.0;
 /// From this width on, a ring takes the scene's whole height, and the captions stand by the cards.
 const MIN_TALL_RING_WIDTH: f64 = 940.0;
-const LONE_CARD_WIDTH: f64 = 240.0;
 const RING_SIDEBAR_WIDTH: f64 = 420.0;
 /// A container that is smaller even at the lowest zoom scrolls.
 const MIN_SIZE: Size = Size { width: 420.0, height: 440.0 };
@@ -214,7 +214,7 @@ pub fn lay_out(subject: Subject<'_>, container: Size) -> Scene {
     let uncaptioned = Rect { y: 8.0, height: body.height + HEADER_HEIGHT - 8.0, ..body };
     let mut captioned = body;
     if subject.hides("diagram") {
-        draw_cards_alone(&mut scene, subject, body);
+        copies::draw(&mut scene, subject, uncaptioned);
     } else if map.scheme == Scheme::Modulo {
         remainders::draw(&mut scene, subject, uncaptioned);
     } else if let Some(partitions) = boxes::partitions(map) {
@@ -234,18 +234,6 @@ pub fn lay_out(subject: Subject<'_>, container: Size) -> Scene {
     // An element that changes its place in the document loses its focus and its transition.
     scene.marks.sort_by(|left, right| left.id.cmp(&right.id));
     scene
-}
-
-/// Shows what the nodes store, for a lesson in which it does not matter how a key finds its node.
-fn draw_cards_alone(scene: &mut Scene, subject: Subject<'_>, body: Rect) {
-    let frames = if subject.map.has_named_keys() {
-        let width = body.width.min(subject.map.nodes.len() as f64 * LONE_CARD_WIDTH);
-        let centered = Rect { x: body.x + (body.width - width) / 2.0, width, ..body };
-        cards::as_columns(subject.map, centered)
-    } else {
-        cards::as_rows(subject.map, body)
-    };
-    cards::draw(scene, subject, &frames);
 }
 
 /// Returns the area below which the summaries stand.

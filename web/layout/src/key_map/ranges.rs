@@ -18,7 +18,7 @@ use crate::point::{Point, Rect};
 
 /// A narrower group of keys is labelled with a bare count.
 const MIN_WIDTH_FOR_UNIT: f64 = 84.0;
-const BAND_HEIGHT: f64 = 34.0;
+const BAND_HEIGHT: f64 = 44.0;
 /// The distance from the middle of a split point's label to the band.
 const LABEL_RISE: f64 = 26.0;
 
@@ -41,6 +41,7 @@ struct Zone {
     frame: Rect,
 }
 
+/// Draws the line with its ranges, split points and keys, and below it the latest requests.
 pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, ranges: &[Partition], area: Rect) {
     let input = subject.input("splits");
     let mut candidates = Vec::from_iter(ranges.iter().skip(1).map(|range| range.label.as_str()));
@@ -76,6 +77,8 @@ fn groups(map: &KeyMap) -> Vec<&[PlacedKey]> {
 }
 
 impl<'a> Line<'a> {
+    /// Gives each group of keys an equal part of the line, and spreads its keys evenly over the
+    /// middle of that part.
     fn new(subject: Subject<'a>, candidates: Vec<&'a str>, area: Rect) -> Self {
         let is_alone = subject.hides("cards");
         let max_height = if subject.map.has_named_keys() && !is_alone { 210.0 } else { 300.0 };
@@ -145,6 +148,7 @@ impl<'a> Line<'a> {
             if frame.width < 24.0 {
                 mark.text.clear();
             }
+            mark.pictogram = (frame.width >= 72.0).then_some("server");
             let height = self.below.y + self.below.height - frame.y;
             let zone = Mark::new(format!("zone {index:05}"), "zone", Rect { height, ..frame }, "");
             zones.push(Zone { owner: range.owner, frame: zone.frame });
@@ -261,6 +265,7 @@ impl<'a> Line<'a> {
         }
     }
 
+    /// Names a bar by its prefix or, if it is the only one, by its first and last key.
     fn label_group(&self, scene: &mut Scene, group: &[PlacedKey], bar: Rect) {
         let [first, last] = [&group[0], &group[group.len() - 1]];
         let text = match self.groups.len() {

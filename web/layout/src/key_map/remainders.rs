@@ -1,6 +1,9 @@
 //! Modulo hashing. Each node is a column that lists its keys with their hashes, or that has a bar
 //! if the keys are many. The space above the columns shows one thing at a time: a client, the moves
 //! of the latest change, a comparison of remainders, or the lookup of one key.
+//!
+//! A key belongs to the node numbered `hash % nodes`. For example, hash 837 picks node 1 of four,
+//! but node 2 of five. The tiles show short hashes so that a reader can check such a move by hand.
 
 use std::collections::BTreeMap;
 
@@ -35,6 +38,7 @@ pub(super) fn short_hash(hash: u64, modulus: u64) -> String {
     }
 }
 
+/// The divisor, which is the number of members.
 fn modulus(map: &KeyMap) -> u64 {
     map.nodes.iter().filter(|node| node.is_member).count().max(1) as u64
 }
@@ -74,6 +78,7 @@ pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, area: Rect) {
     }
 }
 
+/// The two steps from a key to the number of its node.
 fn steps(map: &KeyMap, key: &PlacedKey) -> [Step; 2] {
     let modulus = modulus(map);
     [

@@ -1,5 +1,9 @@
 //! The positioned elements of the close-up. Each has an ID that lasts from one moment to the next,
 //! so that the browser can animate its changes.
+//!
+//! A *stroke* is an SVG path, and a *mark* is an HTML box on top of the strokes. Both have a
+//! class, which names their kind and state, as in `chip lost`. The style sheet decides how each
+//! class looks.
 
 use crate::point::{Point, Rect, Size};
 
@@ -16,6 +20,7 @@ pub struct Scene {
 }
 
 impl Scene {
+    /// Adds a path. Its `name` must be unique among the paths of its class.
     pub(super) fn stroke(
         &mut self,
         name: &str,
@@ -81,6 +86,8 @@ pub struct Mark {
     pub frame: Rect,
     /// The index of the node whose color the box has.
     pub hue: Option<usize>,
+    /// The name of a pictogram that precedes the text, such as `server`.
+    pub pictogram: Option<&'static str>,
     pub text: String,
     /// Secondary text, such as `moved from n2`.
     pub note: String,

@@ -1,5 +1,8 @@
 //! Rendezvous hashing as a table of scores, with a row for each key and a column for each node.
 //! The highest score of a row is filled, because its node owns the key.
+//!
+//! A score is the hash of a key together with a node's name. A joining node thus adds a column and
+//! changes no other score, and the table shows that only the keys that it wins have to move.
 
 use shardlab_placement_view::{KeyMap, PlacedKey};
 
@@ -57,6 +60,7 @@ fn column_head(subject: Subject<'_>, index: usize, frame: Rect) -> Mark {
     let keys = unit::quantity(node.copies, "keys");
     Mark {
         hue: Some(index),
+        pictogram: (frame.width >= 130.0).then_some("server"),
         description: format!("{} {}: {keys}", node.name, status.text),
         note: if status.text.is_empty() { keys } else { status.text },
         is_highlighted: subject.is_node_highlighted(index),
@@ -85,7 +89,7 @@ fn decimals_for_winner(mut hashes: Vec<u64>) -> u32 {
     (0..MAX_DECIMALS).find(differs).unwrap_or(MAX_DECIMALS)
 }
 
-/// Draws a key's scores on a scale from 0 to 99. While another key is highlighted, they are faint.
+/// Draws a key's scores as bars from 0 to 99. While another key is highlighted, losers are faint.
 fn draw_row(scene: &mut Scene, subject: Subject<'_>, key: &PlacedKey, cells: &[Rect]) {
     let source = key.copies.iter().find_map(|copy| copy.source);
     let is_in_focus = if subject.is_highlighted("moved") {
@@ -98,20 +102,28 @@ fn draw_row(scene: &mut Scene, subject: Subject<'_>, key: &PlacedKey, cells: &[R
     let has_winners = !subject.is_highlighted("steps 0");
     for (index, (node, cell)) in subject.map.nodes.iter().zip(cells).enumerate() {
         let is_winner = has_winners && key.primary() == Some(node.id);
-        let class = match (is_winner, is_in_focus) {
-            (false, _) if !node.is_member => "score absent",
-            (true, true) => "score winner",
-            (true, false) => "score winner faint",
-            (false, true) => "score",
-            (false, false) => "score faint",
+        let class = if is_winner {
+            "score winner"
+        } else if !node.is_member {
+            "score absent"
+        } else if is_in_focus {
+            "score"
+        } else {
+            "score faint"
         };
-        let score = format_score(key.rendezvous_score(node), decimals);
-        let id = format!("score {} {index}", key.name);
-        let mut mark = Mark::new(id, class, *cell, &score);
-        mark.hue = Some(index);
-        if let Some(source) = source.filter(|_| is_winner && cell.width >= 130.0) {
-            mark.note = format!("from {}", subject.map.node_name(source));
+        let hash = key.rendezvous_score(node);
+        let bar = Rect { width: cell.width * hash as f64 / u64::MAX as f64, ..*cell };
+        if node.is_member && !is_winner {
+            let gauge = Mark::new(format!("bar {} {index}", key.name), "gauge", bar, "");
+            scene.marks.push(Mark { hue: Some(index), ..gauge });
         }
+        // A winner's number is printed on its solid bar, which must therefore be wide enough.
+        let score = format_score(hash, decimals);
+        let text_width = 12.0 * score.len() as f64 + 14.0;
+        let frame = Rect { width: bar.width.max(text_width).min(cell.width), ..bar };
+        let mut mark = Mark::new(format!("score {} {index}", key.name), class, frame, &score);
+        mark.hue = Some(index);
+        mark.is_highlighted = is_winner && source.is_some() && subject.is_highlighted("moved");
         scene.marks.push(mark);
     }
 }

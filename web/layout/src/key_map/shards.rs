@@ -1,4 +1,7 @@
 //! Logical shards that cannot be drawn as boxes, as a grid of squares.
+//!
+//! Thousands of boxes would be slow and unreadable. The squares of one color form a single path,
+//! whose area still shows the owner's share.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,7 @@
 //! A directory that cannot be drawn as boxes, as a table of its entries.
+//!
+//! Boxes stand inside a single owner and need room, so this table replaces them if tenants have
+//! replicas or are many.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

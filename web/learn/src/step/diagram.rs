@@ -47,11 +47,13 @@ fn percent(value: u8) -> String {
     format!("{value}%")
 }
 
+/// A component as a pictogram with its name, or a frame as a card around other components.
 fn draw_box(component: &'static DiagramBox, emphasis: &'static str) -> AnyView {
     let [left, top, width, height] = component.at.map(percent);
     let hue = component.shard.map(|shard| hue_color(shard.into()));
     view! {
         <div class="product-box" class:product-frame=component.frame data-emphasis=emphasis
+            data-pictogram=component.pictogram.as_deref()
             style:left=left style:top=top style:width=width style:height=height style=("--hue", hue)>
             <b>{component.name.as_str()}</b>
             {component.note.as_deref().map(|note| view! { <small>{note}</small> })}

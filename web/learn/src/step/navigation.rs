@@ -14,14 +14,17 @@ use crate::model::library::Step;
 use crate::store::PROGRESS;
 use crate::{href, page_url};
 
-/// A link to each step, if the document is read in order.
+/// A link to each step, if the document is read in order. Tasks have a mark of their own, so
+/// that the reader can see how soon their turn comes.
 pub(super) fn progress(step: Step) -> Option<impl IntoView> {
     let link = |other: Step| {
-        let label = format!("Step {}: {}", other.index + 1, other.section().title);
+        let is_task = other.section().task().is_some();
+        let remark = if is_task { " (task)" } else { "" };
+        let label = format!("Step {}: {}{remark}", other.index + 1, other.section().title);
         let current = (other.index == step.index).then_some("step");
         view! {
             <a href=href(&other.path()) title=label.clone() aria-label=label aria-current=current
-                class:done=move || PROGRESS.read().is_done(other)></a>
+                class:is-task=is_task class:done=move || PROGRESS.read().is_done(other)></a>
         }
     };
     let links = step.is_sequential().then(|| step.siblings().map(link).collect_view())?;

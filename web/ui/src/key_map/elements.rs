@@ -36,6 +36,7 @@ pub(super) fn positioned(mark: Signal<Mark>, control: Option<AnyView>) -> AnyVie
     let entry_offset = format!("{} {}", length(offset.x), length(offset.y));
     view! {
         <div data-kind=move || mark.read().class data-evidence=move || mark.read().is_highlighted
+            data-pictogram=move || mark.read().pictogram
             title=move || mark.read().description.clone()
             style=("--hue", move || color(mark.read().hue))
             style=("--entry-offset", entry_offset)
@@ -51,6 +52,7 @@ pub(super) fn positioned(mark: Signal<Mark>, control: Option<AnyView>) -> AnyVie
     .into_any()
 }
 
+/// The transparent button that performs a mark's action.
 fn button(controls: Controls, mark: ReadSignal<Mark>) -> AnyView {
     let node = move || match mark.get().action {
         Some(Action::Select(name)) => Some(name),

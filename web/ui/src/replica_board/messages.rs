@@ -6,6 +6,8 @@
 //! The clients are at x = 0 and the rows at x = 100. In each frame, a message is placed on its
 //! route according to the elapsed share of its transit time. Labels that do not fit then become
 //! dots, and the remaining ones are moved apart vertically.
+//!
+//! Beneath the messages, a band joins each client to its [contact](super::contacts).
 
 use leptos::prelude::*;
 use shardlab_layout::chord::transit_fraction;
@@ -18,7 +20,7 @@ use crate::player::session::{InFlightMessageView, NodeId};
 use crate::player::{Player, SelectedItem, Target};
 use crate::views::display::short_name;
 use crate::widgets::measure::use_element_size;
-use crate::widgets::transient_list::transient_list;
+use crate::widgets::transient_list::{positional_list, transient_list};
 
 const MAX_MESSAGES: usize = 16;
 /// This many labels are drawn even before the gutter has been measured.
@@ -156,6 +158,45 @@ fn route(from: &Port<'_>, to: &Port<'_>) -> Route {
     )
 }
 
+/// The connection between a client and its contact.
+#[derive(Clone, PartialEq)]
+struct Band {
+    route: Route,
+    hue: String,
+    /// For screen readers.
+    description: String,
+}
+
+/// The bands end side by side, so that two clients of one node can be told apart.
+fn bands(scene: &Scene) -> Vec<Band> {
+    let middle_index = (scene.clients.len() as f64 - 1.0) / 2.0;
+    let bands = scene.clients.iter().enumerate().filter_map(|(index, client)| {
+        // A narrow board draws only the end of a band, so the client's place does not matter there.
+        let from = port(scene, client.card.id, /* has_clients_on_top */ false)?;
+        let to = port(scene, client.contact?, /* has_clients_on_top */ false)?;
+        let offset = 2.0 * PORT_OFFSET * (index as f64 - middle_index);
+        Some(Band {
+            route: Route::between(from.position, Point::new(to.position.x, to.position.y + offset)),
+            hue: client.card.hue.clone()?,
+            description: format!("{} talked to {}", display_name(from.name), to.name),
+        })
+    });
+    bands.collect()
+}
+
+fn band(band: ReadSignal<Band>) -> AnyView {
+    view! {
+        <div class="board-band" role="img" aria-label=move || band.read().description.clone()
+            style=("--hue", move || band.read().hue.clone())>
+            <svg viewBox="0 0 100 100" preserveAspectRatio="none">
+                <path d=move || band.read().route.path()></path>
+            </svg>
+            <i style:top=move || format!("{:.1}%", band.read().route.end.y)></i>
+        </div>
+    }
+    .into_any()
+}
+
 fn direction(from: &Port<'_>, to: &Port<'_>) -> String {
     format!("{} → {}", display_name(from.name), display_name(to.name))
 }
@@ -284,6 +325,7 @@ fn drop_surplus_labels(flights: &mut [Flight], capacity: usize) {
     }
 }
 
+/// The lost and travelling messages of this frame, with labels that do not cover each other.
 fn flights(player: Player, scene: &Scene, gutter: Size, has_clients_on_top: bool) -> Vec<Flight> {
     let snapshot = player.snapshot.read();
     let flights = snapshot
@@ -306,6 +348,7 @@ fn flights(player: Player, scene: &Scene, gutter: Size, has_clients_on_top: bool
     flights
 }
 
+/// Draws all arrows of one kind as a single path, and each label as a button that tasks can target.
 pub(super) fn gutter(
     player: Player,
     scene: Memo<Scene>,
@@ -332,6 +375,7 @@ pub(super) fn gutter(
     );
     view! {
         <div class="board-gutter" node_ref=element role="group" aria-label="Messages in flight">
+            {positional_list(move || bands(&scene.read()), band)}
             <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
                 <path class="board-routine" d=move || routes(Stroke::Routine)></path>
                 <path class="board-untravelled" d=move || routes(Stroke::Broken)></path>

@@ -6,8 +6,9 @@
 //!
 //! A lab describes its cluster as a [`Board`] of [`Tile`]s. `scene` adds what is the same in every
 //! lab, `messages` draws the gutter, `losses` finds its broken arrows, `track` lays out periods of
-//! time, and `view` draws the rest.
+//! time, `contacts` finds the node that each client talked to, and `view` draws the rest.
 
+mod contacts;
 mod losses;
 mod messages;
 mod scene;
@@ -144,7 +145,7 @@ pub struct Board {
     pub rows: Vec<Card>,
     /// The latest operation of each client.
     pub requests: BTreeMap<NodeId, LatestRequest>,
-    /// A further note for a client's box, such as the version that its write carries.
+    /// A further note for a client's speech bubble, such as the version that its write carries.
     pub client_notes: BTreeMap<NodeId, Tile>,
     pub lost_messages: Vec<LostMessage>,
     /// By the sequence number of the send. A message with an empty label is drawn as a dot.
@@ -194,7 +195,7 @@ impl Tile {
     }
 }
 
-/// A node's row, or a client's box.
+/// A node's row, or a client with its speech bubble.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Card {
     pub id: NodeId,
@@ -208,7 +209,7 @@ pub struct Card {
     pub cells: Vec<Tile>,
 }
 
-/// An election timer, which is drawn as a ring around the node's name.
+/// An election timer, which is drawn as a ring around the node's pictogram.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Timer {
     /// From the timer's last reset to its expiry.
@@ -222,6 +223,7 @@ fn request_period(latest: &LatestRequest, now: u64) -> Range<u64> {
     latest.invoked_at..latest.completed_at.unwrap_or(now)
 }
 
+/// The outcome of a request. A stale answer is a fault, unless the lesson permits staleness.
 fn answer_tile(context: BoardContext<'_>, latest: &LatestRequest) -> Tile {
     let tile = match &latest.answer {
         None => Tile::new("line waiting", "waiting…"),

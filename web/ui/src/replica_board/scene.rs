@@ -13,6 +13,7 @@ use shardlab_layout::unit;
 use shardlab_layout::wording::capitalize;
 use shardlab_runtime::client::display::LatestRequest;
 
+use super::contacts::contact;
 use super::{Board, BoardContext, Card, MAX_ROWS, Tile, TimeAxis, answer_tile, request_period};
 use crate::picture::{cluster_nodes, describe_partition};
 use crate::player::Target;
@@ -20,6 +21,8 @@ use crate::player::session::{NodeId, NodeSnapshot, PowerState, Role};
 use crate::views::display::clock_error_label;
 
 const MAX_CLIENTS: usize = 3;
+/// Terms and values take the first colors of the palette, so clients take later ones.
+const CLIENT_HUES: [&str; MAX_CLIENTS] = ["var(--node-5)", "var(--node-6)", "var(--node-4)"];
 const CUT_OFF: &str = "cut off";
 
 /// Everything that the board draws, apart from the positions of messages.
@@ -49,6 +52,8 @@ pub(super) struct NodeCard {
     pub is_below_partition: bool,
     /// The top and bottom of the card's slot, as percentages of the height of all rows.
     pub slot: Range<f64>,
+    /// For a client, the node that served its latest request.
+    pub contact: Option<NodeId>,
     pub is_highlighted: bool,
 }
 
@@ -68,18 +73,7 @@ impl Scene {
         let mut rows = std::mem::take(&mut board.rows);
         board.footer.extend(truncate(&mut rows, MAX_ROWS, "nodes"));
         board.footer.extend(truncate(&mut clients, MAX_CLIENTS, "clients"));
-        for partition in &context.snapshot.partitions {
-            let has_line =
-                rows.windows(2).any(|pair| partition.separates([pair[0].id, pair[1].id]));
-            if context.is_in_course && has_line && !context.has_part("partition") {
-                continue;
-            }
-            let sentence = describe_partition(partition, &nodes);
-            board.footer.extend(sentence.map(|text| {
-                Tile::new("waiting", with_display_names(context, &clients, &text))
-                    .highlight(context.has_part("partition"))
-            }));
-        }
+        board.footer.extend(partition_sentences(context, &nodes, &rows, &clients));
         let mut rows: Vec<_> = rows
             .into_iter()
             .filter_map(|card| with_faults(context, &nodes, &board.clock_drift_ppm, card))
@@ -92,6 +86,11 @@ impl Scene {
             .into_iter()
             .filter_map(|card| with_faults(context, &nodes, &board.clock_drift_ppm, card))
             .collect();
+        for client in &mut clients {
+            let id = client.card.id;
+            client.contact =
+                board.requests.get(&id).and_then(|latest| contact(context, id, latest));
+        }
         share_evenly(rows.iter_mut().collect(), &(0.0..100.0));
         share_evenly(clients.iter_mut().collect(), &(0.0..100.0));
         let are_clients_divided = place_beside_reachable_rows(context, &rows, &mut clients);
@@ -103,6 +102,25 @@ impl Scene {
         let hides_traffic = !context.highlights.is_empty() && context.hides("traffic");
         Self { board, rows, clients, are_clients_divided, history, hides_traffic }
     }
+}
+
+/// Describes the partitions in words. A lesson relies on the line instead, unless there is none or
+/// the partition is highlighted.
+fn partition_sentences(
+    context: BoardContext<'_>,
+    nodes: &[Node],
+    rows: &[Card],
+    clients: &[Card],
+) -> Vec<Tile> {
+    let is_highlighted = context.has_part("partition");
+    let described = context.snapshot.partitions.iter().filter(|partition| {
+        let has_line = rows.windows(2).any(|pair| partition.separates([pair[0].id, pair[1].id]));
+        is_highlighted || !has_line || !context.is_in_course
+    });
+    let sentences = described.filter_map(|partition| describe_partition(partition, nodes));
+    let tiles =
+        sentences.map(|text| Tile::new("waiting", with_display_names(context, clients, &text)));
+    tiles.map(|tile| tile.highlight(is_highlighted)).collect()
 }
 
 /// Divides the range `percent` into equal slots, one for each card from top to bottom.
@@ -165,7 +183,8 @@ fn history(context: BoardContext<'_>, board: &Board, clients: &[NodeCard]) -> Ve
         let answer = answer_tile(context, latest);
         let track = axis.track([axis.bar(answer.look, "", &request_period(latest, now))]);
         let text = format!("{}: {}", context.display_name(*id), latest.request);
-        Tile { text, caption: answer.text, ..track }
+        let hue = Some(client_hue(context.name(*id)).to_owned());
+        Tile { text, caption: answer.text, hue, ..track }
     });
     std::iter::once(axis.scale()).chain(tracks).collect()
 }
@@ -247,18 +266,28 @@ fn client_answer(
     }
 }
 
+/// The color follows from a person's initial or a client's number, so Bob keeps his from one step to
+/// the next, whoever else takes part.
+fn client_hue(name: &str) -> &'static str {
+    let last_digit = name.bytes().rfind(u8::is_ascii_digit);
+    let distinctive_byte = last_digit.or_else(|| name.bytes().next()).unwrap_or(0);
+    CLIENT_HUES[usize::from(distinctive_byte) % CLIENT_HUES.len()]
+}
+
+/// The notes form the client's speech bubble, which an idle client does not have.
 fn client_card(context: BoardContext<'_>, board: &Board, id: NodeId) -> Card {
     let mut notes = match board.requests.get(&id) {
-        None => vec![Tile::new("line", "client")],
+        None => Vec::new(),
         Some(latest) => vec![
             Tile::new("line strong", &latest.request).highlight(context.has_part_on("request", id)),
             client_answer(context, board, id, latest),
         ],
     };
     if let Some(note) = board.client_notes.get(&id) {
-        notes.insert(1, note.clone());
+        notes.insert(notes.len().min(1), note.clone());
     }
-    Card { id, hue: None, is_in_charge: false, notes, timer: None, cells: Vec::new() }
+    let hue = Some(client_hue(context.name(id)).to_owned());
+    Card { id, hue, is_in_charge: false, notes, timer: None, cells: Vec::new() }
 }
 
 /// Adds notes about the machine's power, reachability and clock. The caller assigns the slot.
@@ -273,7 +302,7 @@ fn with_faults(
     let is_cut_off =
         nodes.iter().any(|node| node.is_cut_off && node.ids().any(|member| member == id.0));
     match state.power {
-        PowerState::Down => card.notes.insert(0, Tile::new("fault", "✕ crashed")),
+        PowerState::Down => card.notes.insert(0, Tile::new("fault", "crashed")),
         PowerState::Paused => card.notes.push(Tile::new("waiting", "paused")),
         PowerState::Up if is_cut_off => card.notes.push(Tile::new("waiting", CUT_OFF)),
         PowerState::Up => {}
@@ -291,6 +320,20 @@ fn with_faults(
         is_cut_off,
         is_below_partition: false,
         slot: 0.0..100.0,
+        contact: None,
         is_highlighted,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn clients_that_appear_together_differ_in_color() {
+        for names in [["ann", "bob", "cyd"], ["c1", "c2", "c3"]] {
+            let hues = names.map(client_hue);
+            assert!(CLIENT_HUES.iter().all(|hue| hues.contains(hue)), "{names:?}");
+        }
+    }
 }

@@ -1,5 +1,8 @@
 //! Renders a board as HTML. Elements outlive changes of their text, so they keep the keyboard focus
 //! and the style sheet can animate their colors.
+//!
+//! Nodes and clients share their markup: a pictogram, a name and some notes. The style sheet makes
+//! a machine's card of the former, and a person with a speech bubble of the latter.
 
 use std::collections::BTreeMap;
 
@@ -96,13 +99,15 @@ fn color(hue: Option<&str>) -> String {
     hue.unwrap_or(NEUTRAL_HUE).to_owned()
 }
 
-/// The colors for bold names in the narration. A node is listed with and without its cluster. It
-/// stays neutral, because its own color changes with its term while a sentence may be about its log.
+/// The colors for bold names in the narration. A node is listed with and without its cluster. A
+/// replica stays neutral, because its color changes with its term while a sentence may be about its log.
 fn name_colors(scene: &Scene) -> BTreeMap<String, String> {
     let mut colors = scene.board.colors.clone();
-    for node in scene.rows.iter().chain(&scene.clients) {
+    let replicas = scene.rows.iter().map(|node| (node, None));
+    let clients = scene.clients.iter().map(|node| (node, node.card.hue.as_deref()));
+    for (node, hue) in replicas.chain(clients) {
         for name in [node.full_name.as_str(), short_name(&node.full_name)] {
-            colors.insert(name.to_owned(), NEUTRAL_HUE.to_owned());
+            colors.insert(name.to_owned(), color(hue));
         }
     }
     colors
@@ -160,6 +165,7 @@ fn card(player: Player, node: ReadSignal<NodeCard>) -> AnyView {
     .into_any()
 }
 
+/// The button that selects a node. The ring around its pictogram empties as its timer runs down.
 fn node_button(player: Player, node: ReadSignal<NodeCard>) -> AnyView {
     let full_name = node.read_untracked().full_name.clone();
     let name = display_name(short_name(&full_name));
@@ -186,7 +192,8 @@ fn node_button(player: Player, node: ReadSignal<NodeCard>) -> AnyView {
     };
     view! {
         <button type="button" class="board-node" data-node=full_name aria-pressed=is_selected on:click=select>
-            <span class="board-ring" style=("--remaining", remaining_share)><b>{name}</b></span>
+            <span class="board-ring" style=("--remaining", remaining_share)></span>
+            <b class="board-name">{name}</b>
             <span class="board-notes">
                 {tiles(move || node.read().card.notes.clone())}
                 {tiles(timer_notes)}

@@ -4,6 +4,7 @@
 //! the source's. For example, if the source has `a = 2` and `b = 1`, and the target has so far
 //! received only an earlier `a = 1`, the target shows `a` as outdated and `b` as missing.
 
+use super::log::{LogEntryView, recent_entries};
 use super::{MAX_GROUPS, MAX_SHARDS, Scene, short_value};
 use crate::Process;
 use crate::configuration::{Configuration, ReplicaGroup, ShardId};
@@ -38,7 +39,19 @@ pub struct GroupCard {
     pub leader: Option<String>,
     /// The adopted configuration; `None` while no replica is running.
     pub map_version: Option<u32>,
+    /// The shards of the most advanced replica.
     pub shards: Vec<ShardCopy>,
+    /// The running replicas.
+    pub replicas: Vec<ReplicaView>,
+}
+
+/// One machine's own state of a group, which may lag behind the leader's.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ReplicaView {
+    /// The full node name.
+    pub machine: String,
+    pub shards: Vec<ShardCopy>,
+    pub log: Vec<LogEntryView>,
 }
 
 /// One group's copy of a shard.
@@ -195,19 +208,44 @@ impl Scene<'_> {
         };
         let leaders = group_leaders(&self.view);
         let card = |group: &Group<'_>| {
-            // A group that has yet to adopt a merge serves a range that the latest map lacks.
-            let served = group.store.into_iter().flat_map(GroupStore::served);
-            let unlisted = served.filter(|shard| self.latest.owner(*shard).is_none());
-            let shards = self.shards.iter().copied().chain(unlisted).take(MAX_SHARDS);
+            let replicas =
+                group.machines.iter().filter_map(|node| self.replica(group, *node, max_rows));
             GroupCard {
                 label: group.label.clone(),
                 machines: group.machines.iter().map(|node| self.session.node_name(*node)).collect(),
                 leader: leaders.get(&group.id).map(|leader| leader.node_name.clone()),
                 map_version: group.store.map(GroupStore::epoch),
-                shards: shards.filter_map(|shard| self.copy(group, shard, max_rows)).collect(),
+                shards: self.copies(group, max_rows),
+                replicas: replicas.collect(),
             }
         };
         self.groups.iter().take(MAX_GROUPS).map(card).collect()
+    }
+
+    /// The group's copies of shards, in key order.
+    fn copies(&self, group: &Group<'_>, max_rows: usize) -> Vec<ShardCopy> {
+        // A group that has yet to adopt a merge serves a range that the latest map lacks.
+        let served = group.store.into_iter().flat_map(GroupStore::served);
+        let unlisted = served.filter(|shard| self.latest.owner(*shard).is_none());
+        let shards = self.shards.iter().copied().chain(unlisted).take(MAX_SHARDS);
+        shards.filter_map(|shard| self.copy(group, shard, max_rows)).collect()
+    }
+
+    /// Returns `None` unless `node` is running a replica of the group.
+    fn replica(&self, group: &Group<'_>, node: NodeId, max_rows: usize) -> Option<ReplicaView> {
+        let Process::Server(server) = self.view.cluster.machine(node)? else { return None };
+        let (_, replica) = server.replicas().find(|(id, _)| *id == group.id)?;
+        let as_seen_by_node = Group {
+            id: group.id,
+            label: group.label.clone(),
+            machines: group.machines,
+            store: Some(&replica.state().store),
+        };
+        Some(ReplicaView {
+            machine: self.session.node_name(node),
+            shards: self.copies(&as_seen_by_node, max_rows),
+            log: recent_entries(replica.node(), group.id),
+        })
     }
 
     /// The source's copy of a shard that is moving to `target`.

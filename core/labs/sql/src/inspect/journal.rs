@@ -6,19 +6,17 @@
 //!
 //! All times are in microseconds since the start of the run.
 
+use super::calls::{Call, pair_calls};
 use super::closeup::{MAX_COLUMNS, MAX_STATEMENT_CHARS, abbreviate, format_cell};
 use crate::event::StatementResult;
-use crate::message::ShardCall;
 use crate::parts::{ClientId, is_cursor_table};
-use crate::waterfall::{Event, sent, traced};
-use crate::{Message, Process, SqlEvent};
+use crate::waterfall::traced;
+use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::NodeId;
 use shardlab_runtime::session::Session;
-use shardlab_sim::SimEventKind;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::parse::scanner::starts_with_keyword;
@@ -152,7 +150,7 @@ impl Journal {
                 journal.record(payload, event.at.0);
             }
         }
-        journal.exchanges = exchanges(&events);
+        journal.exchanges = pair_calls(&events).iter().map(Exchange::new).collect();
         Some(journal)
     }
 
@@ -301,44 +299,10 @@ impl Journal {
     }
 }
 
-/// Pairs each request with its first reply. A retransmission has the call ID of its original.
-fn exchanges(events: &[&Event]) -> Vec<Exchange> {
-    let mut exchanges = Vec::<Exchange>::new();
-    // Both maps lead to positions in `exchanges`.
-    let mut by_call = BTreeMap::<(NodeId, _), usize>::new();
-    let mut by_reply_seq = BTreeMap::new();
-    for &event in events {
-        match (&event.kind, sent(event)) {
-            (_, Some(Message::Shard(_, call))) => {
-                by_call.entry((event.node, call.id)).or_insert_with(|| {
-                    exchanges.push(Exchange::new(call, event));
-                    exchanges.len() - 1
-                });
-            }
-            (SimEventKind::Sent { to, .. }, Some(Message::ShardReply(reply))) => {
-                let Some(&position) = by_call.get(&(*to, reply.id)) else { continue };
-                let exchange = &mut exchanges[position];
-                exchange.served_at.get_or_insert(event.at.0);
-                exchange.reply_rows = reply_rows(&reply.response);
-                exchange.is_refused = matches!(reply.response, ShardResponse::Failed(_));
-                if let ShardResponse::Checksum(checksum) = reply.response {
-                    exchange.checksum = Some(checksum);
-                }
-                by_reply_seq.insert(event.seq, position);
-            }
-            (SimEventKind::Delivered { .. }, _) => {
-                if let Some(position) = by_reply_seq.remove(&event.cause) {
-                    exchanges[position].answered_at.get_or_insert(event.at.0);
-                }
-            }
-            _ => {}
-        }
-    }
-    exchanges
-}
-
 impl Exchange {
-    fn new(call: &ShardCall, event: &Event) -> Self {
+    fn new(paired: &Call<'_>) -> Self {
+        let call = paired.request;
+        let response = paired.reply.map(|reply| &reply.response);
         let (kind, writes): (_, &[TableWrite]) = match &call.request {
             ShardRequest::Run { .. } | ShardRequest::LookUp { .. } => (ExchangeKind::Read, &[]),
             ShardRequest::Write { writes, .. } => (ExchangeKind::Write, &writes[..]),
@@ -358,11 +322,18 @@ impl Exchange {
             client: (*call.context.txn.client).into(),
             shard: call.shard.index(),
             kind,
-            send_seq: event.seq,
-            sent_at: event.at.0,
+            send_seq: paired.first_send.seq,
+            sent_at: paired.first_send.at.0,
+            served_at: paired.served_at,
+            answered_at: paired.inbound.arrived_at,
             has_unlisted_writes: is_modification || entries.count() > request_rows.len(),
             request_rows,
-            ..Self::default()
+            reply_rows: response.map(reply_rows).unwrap_or_default(),
+            is_refused: matches!(response, Some(ShardResponse::Failed(_))),
+            checksum: match response {
+                Some(ShardResponse::Checksum(checksum)) => Some(*checksum),
+                _ => None,
+            },
         }
     }
 }

@@ -5,6 +5,7 @@
 //! them. Reading sends no messages and cannot change a run.
 
 mod activity;
+mod calls;
 pub mod closeup;
 mod job_waits;
 mod jobs;

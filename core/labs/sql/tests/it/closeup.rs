@@ -88,3 +88,23 @@ end 1s"#;
     // Ann's query shows that the hidden table exists.
     assert!(!view.statement.unwrap().answer.unwrap().is_failure);
 }
+
+#[test]
+fn an_asynchronous_index_entry_is_pending_until_the_refresh() {
+    let scenario = r#"
+sql      3 shards, index-refresh 1s
+at 100ms setup: run "create table users (id int primary key, name text) shard by hash (id)"
+at 200ms setup: run "create index by_name on users (name) global async"
+at 500ms gus: run "insert into users values (6, 'Gus')"
+end      1800ms
+"#;
+    let mut session = Session::open(LABS, scenario);
+    session.run_to_end();
+    for (millis, expected) in [(600, RowState::Pending), (1790, RowState::Committed)] {
+        session.seek(Time(millis * 1000));
+        let view = closeup_view(&session, 0, None).unwrap();
+        let entries =
+            stored(&view).filter(|grid| grid.title == "by_name").flat_map(|grid| &grid.rows);
+        assert_eq!(entries.map(|entry| &entry.state).collect::<Vec<_>>(), [&expected]);
+    }
+}

@@ -2,29 +2,34 @@
 //!
 //! The diagram is an SVG image whose shapes are redrawn as messages move. Its buttons are separate
 //! HTML elements, keyed by row, so that they outlive a redraw.
+//!
+//! A reader follows one message at a time. Only the latest lines are therefore shown, and those
+//! that are neither new, in flight nor highlighted are drawn in grey, as a separate layer.
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_commit::sequence::{Delivery, RowKind, SequenceView, sequence};
+use shardlab_lab_commit::sequence::{Delivery, RowKind, SequenceRow, SequenceView, sequence};
 use shardlab_layout::chord::transit_fraction;
+use shardlab_layout::figure::Figure;
 use shardlab_layout::point::{Rect, Size};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::closeup::publish_message_labels;
-use shardlab_ui::picture::node_boxes;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::views::figure;
 use shardlab_ui::widgets::measure::use_element_size;
-use shardlab_ui::widgets::transient_list::transient_list;
+use shardlab_ui::widgets::transient_list::{positional_list, transient_list};
 
-use super::{Scene, labels, phases, saga};
-use crate::heads::{heads, idle_sequence};
-use crate::sequence::{Columns, Drawing, FlightProgress, newest_part, without_pending_retries};
+use super::{Scene, actors, labels, phases, saga};
+use crate::heads::idle_sequence;
+use crate::sequence::{
+    Columns, Drawing, FlightProgress, HEAD_HEIGHT, newest_part, without_pending_retries,
+};
 
 /// A two-phase commit needs this much room before it is enlarged.
 const NATURAL_SIZE: Size = Size { width: 440.0, height: 340.0 };
 const MIN_ZOOM: f64 = 1.05;
-const MAX_ZOOM: f64 = 1.2;
+const MAX_ZOOM: f64 = 1.35;
 
 /// The label of a row that is highlighted, or whose message is in flight.
 #[derive(Clone, PartialEq)]
@@ -38,7 +43,7 @@ struct Hotspot {
 }
 
 pub(super) fn diagram(scene: Scene) -> AnyView {
-    let Scene { player, bank, nodes, names, shows_logs, .. } = scene;
+    let Scene { player, bank, nodes, shows_logs, .. } = scene;
     let container = NodeRef::<html::Div>::new();
     let measured = use_element_size(container);
     let size = Memo::new(move |_| layout_size(measured.get()));
@@ -54,14 +59,23 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
     });
     let drawing = Memo::new(move |_| {
         let flights = flights.get();
-        events
-            .get()
-            .map(|events| newest_part(&events, size.get(), &flights, shows_logs.get()))
-            .unwrap_or_default()
+        let Some(events) = events.get() else { return Drawing::default() };
+        let first_highlighted =
+            events.rows.iter().position(|row| is_highlighted(player, &events, row));
+        newest_part(&events, size.get(), &flights, shows_logs.get(), first_highlighted)
     });
-    let cards = move || match (bank.get(), nodes.get(), events.get()) {
+    let layers = move || {
+        let events = events.get()?;
+        let layers = split_layers(drawing.get(), |index| is_past(player, &events, index));
+        Some(view! {
+            {figure::shapes(layers.lifelines)}
+            <g class="past">{figure::shapes(layers.past)}</g>
+            <g class="present">{figure::shapes(layers.present)}</g>
+        })
+    };
+    let heads = move || match (bank.get(), nodes.get(), events.get()) {
         (Some(bank), nodes, Some(events)) => {
-            heads(&bank, &nodes, &events, &names.read(), size.get().width)
+            actors::model(&bank, &nodes, &events, size.get().width)
         }
         _ => Vec::new(),
     };
@@ -86,14 +100,59 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
             <svg role="group" aria-label="Transfer" viewBox=move || format!("0 0 {} {}", size.get().width, size.get().height)>
                 <g aria-hidden="true">{bands}</g>
                 <g role="img" aria-label=move || drawing.read().figure.description.clone()>
-                    {move || figure::shapes(drawing.get().figure)}
+                    {layers}
                 </g>
-                <g class="picture">{node_boxes(player, cards)}</g>
             </svg>
+            <div class="bank-actors" style:height=move || format!("{:.2}%", HEAD_HEIGHT * 100.0 / size.get().height)>
+                {positional_list(heads, move |actor| actors::head(player, actor))}
+            </div>
             {transient_list(spots, |spot: &Hotspot| spot.row, move |spot| button(player, spot))}
         </div>
     }
     .into_any()
+}
+
+/// The shapes of a diagram, from back to front.
+#[derive(Default)]
+struct Layers {
+    /// Everything that belongs to no row: the lifelines, their spans and the times.
+    lifelines: Figure,
+    past: Figure,
+    present: Figure,
+}
+
+fn split_layers(drawing: Drawing, is_past_row: impl Fn(usize) -> bool) -> Layers {
+    let mut layers = Layers::default();
+    let mut drawn = 0;
+    let shapes = drawing.figure.shapes;
+    for (row, range) in drawing.row_shapes {
+        layers.lifelines.shapes.extend_from_slice(&shapes[drawn..range.start]);
+        drawn = range.end;
+        let layer = if is_past_row(row) { &mut layers.past } else { &mut layers.present };
+        layer.shapes.extend_from_slice(&shapes[range]);
+    }
+    layers.lifelines.shapes.extend_from_slice(&shapes[drawn..]);
+    layers
+}
+
+/// Whether the row is over and done with, so that it should not compete for attention.
+fn is_past(player: Player, events: &SequenceView, index: usize) -> bool {
+    let (Some(row), Some(newest)) = (events.rows.get(index), events.rows.last()) else {
+        return false;
+    };
+    let is_in_flight = matches!(row.kind, RowKind::Message { delivery: Delivery::InFlight, .. });
+    row.elapsed.0 < newest.elapsed.0 && !is_in_flight && !is_highlighted(player, events, row)
+}
+
+/// The row's label, preceded by its node's name, as in `n2 vote YES`.
+fn qualified_label(events: &SequenceView, row: &SequenceRow) -> String {
+    let lifeline = events.lifelines.iter().find(|lifeline| lifeline.node == row.node);
+    format!("{} {}", lifeline.map_or("", |lifeline| short_name(&lifeline.title)), row.label)
+}
+
+/// A lesson highlights a row by its label, either alone or preceded by its node's name.
+fn is_highlighted(player: Player, events: &SequenceView, row: &SequenceRow) -> bool {
+    highlights_part(player, &row.label) || highlights_part(player, &qualified_label(events, row))
 }
 
 /// The size for which to lay out a diagram that is then scaled up to the measured size.
@@ -120,6 +179,9 @@ fn events(
         saga::name_steps(&mut shown, &bank, &details.read());
         saga::name_log_writes(&mut shown);
     }
+    if bank.protocol == "parallel" {
+        super::parallel::name_intents(&mut shown);
+    }
     labels::adapt(&mut shown, &details.read(), shows_logs.get());
     // Every machine keeps its column, even before the transfer reaches it.
     let has_column = |node| idle.lifelines.iter().any(|lifeline| lifeline.node == node);
@@ -141,14 +203,13 @@ fn flight_progress(player: Player, events: &SequenceView) -> FlightProgress {
     })
 }
 
-/// A lesson highlights a row by its label, either alone or preceded by its node's name.
+/// The visible labels that get a button.
 fn hotspots(player: Player, events: &SequenceView, drawing: &Drawing, size: Size) -> Vec<Hotspot> {
     let (x_scale, y_scale) = (100.0 / size.width, 100.0 / size.height);
     let hotspots = drawing.labels.iter().filter_map(|(&index, bounds)| {
         let row = events.rows.get(index)?;
-        let lifeline = events.lifelines.iter().find(|lifeline| lifeline.node == row.node)?;
-        let label = format!("{} {}", short_name(&lifeline.title), row.label);
-        let is_highlighted = highlights_part(player, &row.label) || highlights_part(player, &label);
+        let label = qualified_label(events, row);
+        let is_highlighted = is_highlighted(player, events, row);
         let item = match row.kind {
             RowKind::Message { delivery: Delivery::InFlight, .. } => SelectedItem::Message(row.seq),
             _ if is_highlighted => SelectedItem::Event(row.seq),

@@ -1,4 +1,8 @@
 //! Adapts the sequence diagram to the state that the close-up draws beside it.
+//!
+//! The lab's protocols share one set of messages, whereas a lesson uses the terms of a single
+//! protocol. This module renames the rows, for example from PREPARE to Percolator's PREWRITE, and
+//! removes those that would only repeat what the cards show.
 
 use shardlab_lab_commit::closeup::BankDetails;
 use shardlab_lab_commit::closeup::clocks::Timestamp;

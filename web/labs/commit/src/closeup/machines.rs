@@ -1,4 +1,9 @@
 //! A card for the coordinator and for each shard, with its log record, accounts and locks.
+//!
+//! A balance is a bar, and a prepared change is a dashed piece at its end. When Ann pays $30, for
+//! example, the end of her bar first becomes dashed, and disappears only once her shard commits.
+//! The cards are built from a plain model and updated in place, so the bars can move and the
+//! machines' buttons keep the keyboard focus.
 
 use std::collections::BTreeMap;
 
@@ -49,6 +54,8 @@ struct AccountLine {
     title: String,
     /// The net change that prepared transfers would make to the balance.
     pending_change: Option<i64>,
+    /// The balance that fills the bar. All accounts share it, so that their bars can be compared.
+    full_scale: i64,
     /// A machine that is down holds no lock, although its log may promise one.
     is_down: bool,
     /// The balance in coins, which is negative for an overdraft. `None` without a shared account.
@@ -67,7 +74,8 @@ struct Overwrite {
     timestamp: String,
 }
 
-fn hue(shard: usize) -> String {
+/// The color of a shard, counted from 1.
+pub(super) fn hue(shard: usize) -> String {
     format!("var(--node-{shard})")
 }
 
@@ -148,9 +156,11 @@ fn model(
         }
     };
     let coin_value = bank.shared_account.map(|_| (bank.initial_total / COINS_IN_BANK).max(1));
+    let full_scale = full_scale(bank);
     let line = |account: &AccountView, is_down: bool| AccountLine {
         account: account.clone(),
         is_down,
+        full_scale,
         coins: coin_value.map(|value| (account.balance / value).clamp(-MAX_COINS, MAX_COINS)),
         title: names.title(account.number) + if is_share(bank, account) { "'s share" } else { "" },
         pending_change: details.pending_changes.get(&account.number).copied(),
@@ -178,6 +188,14 @@ fn model(
     // The timestamp oracle records nothing about a transfer.
     let services = bank.control_groups.iter().map(|replicas| empty_card(replicas));
     services.filter(|card| card.name != "oracle").chain(shards).collect()
+}
+
+/// Twice the average opening balance, which holds still during a transfer, unless an account has more.
+fn full_scale(bank: &BankView) -> i64 {
+    let accounts = || bank.shards.iter().flat_map(|shard| &shard.accounts);
+    let count = i64::try_from(accounts().count()).unwrap_or(i64::MAX).max(1);
+    let twice_average = (bank.initial_total / count).saturating_mul(2);
+    accounts().map(|account| account.balance).fold(twice_average.max(1), i64::max)
 }
 
 /// `None` unless timestamps come from clocks and the bank's only transfer has changed the account.
@@ -210,7 +228,7 @@ fn card(player: Player, card: ReadSignal<Card>) -> AnyView {
     let is_highlighted = move || {
         card.read().shard.is_some_and(|shard| player.is_highlighted(&Target::Shard(shard as u64)))
     };
-    let color = move || card.read().shard.map_or_else(|| "var(--line-strong)".to_owned(), hue);
+    let color = move || card.read().shard.map_or_else(|| "var(--text-secondary)".to_owned(), hue);
     view! {
         <div class="closeup-card bank-card" style=("--hue", color) data-evidence=is_highlighted
             class:bank-service=move || card.read().shard.is_none()
@@ -218,7 +236,7 @@ fn card(player: Player, card: ReadSignal<Card>) -> AnyView {
         >
             <div class="txn-line">
                 {machine_buttons(player, move || card.read().replicas.clone())}
-                <span class="bank-log" class:empty=move || card.read().log == NO_RECORD
+                <span class="bank-log" data-pictogram="disk" class:empty=move || card.read().log == NO_RECORD
                     data-evidence=move || highlights_part(player, &format!("log {}", card.read().name))>
                     "log: "<b>{move || card.read().log.clone()}</b>
                 </span>
@@ -239,6 +257,7 @@ fn card(player: Player, card: ReadSignal<Card>) -> AnyView {
 
 fn account(player: Player, line: &AccountLine) -> AnyView {
     let number = line.account.number;
+    let has_bar = line.coins.is_none() && line.percolator.is_none() && line.overwrite.is_none();
     let contents = match &line.percolator {
         Some(columns) => percolator::columns(player, number, columns),
         None => balance(player, line),
@@ -246,11 +265,29 @@ fn account(player: Player, line: &AccountLine) -> AnyView {
     view! {
         <div class="bank-account" data-evidence=player.is_highlighted(&Target::Row(number.to_string()))>
             <span>{line.title.clone()}</span>{line.coins.map(coins)}{contents}
+            {has_bar.then(|| balance_bar(line))}
         </div>
     }
     .into_any()
 }
 
+/// The solid part is the money that the account keeps with either outcome of its prepared transfers.
+fn balance_bar(line: &AccountLine) -> AnyView {
+    let change = line.pending_change.unwrap_or(0);
+    let certain = line.account.balance.saturating_add(change.min(0)).max(0);
+    let width = |amount: i64| {
+        format!("{:.1}%", amount.unsigned_abs() as f64 * 100.0 / line.full_scale as f64)
+    };
+    view! {
+        <div class="bank-bar" aria-hidden="true">
+            <i style:width=width(certain)></i>
+            <i class:debit=change.is_negative() class:credit=change.is_positive() style:width=width(change)></i>
+        </div>
+    }
+    .into_any()
+}
+
+/// A negative count is an overdraft, which is drawn as missing coins.
 fn coins(count: i64) -> AnyView {
     let coins = (0..count.abs()).map(|_| view! { <i></i> }).collect_view();
     view! { <div class="bank-coins" class:fault=count.is_negative() aria-hidden="true">{coins}</div> }.into_any()
@@ -268,8 +305,11 @@ fn balance(
             Some(_) if account.in_doubt => "locked in doubt",
             Some(_) => "locked",
         };
+        let pictogram =
+            if *is_down { Some("disk") } else { account.locked_for.as_ref().map(|_| "lock") };
         view! {
-            <span class="txn-tag txn-lock waiting" data-evidence=highlights_part(player, &format!("lock {}", account.number))>
+            <span class="txn-tag txn-lock waiting" data-pictogram=pictogram
+                data-evidence=highlights_part(player, &format!("lock {}", account.number))>
                 {format!("{state}: {}", signed_dollars(change))}
             </span>
         }

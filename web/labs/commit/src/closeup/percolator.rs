@@ -1,5 +1,9 @@
 //! Draws an account as in the Percolator paper: data, lock and write columns, with a line for each
 //! version.
+//!
+//! Percolator has no coordinator log, so these columns are its whole state. A prewrite fills the
+//! data and lock cells of a new line. The commit empties the lock cell and fills the write cell,
+//! which makes the data visible.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::closeup::percolator::{

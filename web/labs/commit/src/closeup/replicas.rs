@@ -1,12 +1,20 @@
 //! Draws a replicated coordinator as its machines, each with its own copy of the decision.
+//!
+//! Two-phase commit blocks if the only copy of its decision is on a machine that is down. A Raft
+//! group removes that weakness, but the sequence diagram gives a whole group one lifeline. This
+//! picture therefore shows what each member has on its own disk.
+//!
+//! For example, the decision first appears on the leader alone, and counts once a second of three
+//! members has it. If the leader then crashes, the crown moves to a member that has a copy.
 
 use leptos::prelude::*;
+use shardlab_lab_commit::closeup::evidence::{DecisionCopy, decision_copies};
 use shardlab_lab_commit::inspect::BankNodeView;
 use shardlab_ui::closeup::marks::{highlights_part, machine_buttons};
 
 use super::Scene;
-use shardlab_lab_commit::closeup::evidence::decision_holders;
 
+/// A larger group does not fit side by side, and keeps its ordinary card.
 const MAX_REPLICAS: usize = 5;
 
 /// `None` unless the bank runs two-phase commit with a replicated coordinator.
@@ -16,17 +24,20 @@ pub(super) fn coordinator_group(scene: Scene) -> Option<AnyView> {
     let bank = bank.get().filter(|bank| bank.protocol == "two-phase")?;
     let group =
         bank.control_groups.first().filter(|group| (2..=MAX_REPLICAS).contains(&group.len()))?;
-    let holders = transfer
+    let copies = transfer
         .get()
-        .map(|transfer| player.read(|session| decision_holders(session, cluster, &transfer.name)))
+        .and_then(|transfer| {
+            player.read(|session| decision_copies(session, cluster, &transfer.name))
+        })
         .unwrap_or_default();
-    let copies = group.iter().filter(|member| holders.contains(&member.name)).count();
+    let on_disk = copies.values().filter(|copy| **copy == DecisionCopy::OnDisk).count();
     let count =
-        (copies > 0).then(|| format!("The decision is on {copies} of {} disks", group.len()));
-    let members = group.iter().map(|member| replica(scene, member, holders.contains(&member.name)));
+        (on_disk > 0).then(|| format!("The decision is on {on_disk} of {} disks", group.len()));
+    let members =
+        group.iter().map(|member| replica(scene, member, copies.get(&member.name).copied()));
     Some(
         view! {
-            <div class="closeup-card bank-group">
+            <div class="bank-group">
                 <div class="txn-line"><b>"The coordinator's group"</b><span>{count}</span></div>
                 <div class="bank-replicas">{members.collect_view()}</div>
             </div>
@@ -35,20 +46,30 @@ pub(super) fn coordinator_group(scene: Scene) -> Option<AnyView> {
     )
 }
 
+/// A member with its log. The log stays visible while the member is down, as its disk survives.
 fn replica(
     Scene { player, nodes, .. }: Scene,
     member: &BankNodeView,
-    has_decision: bool,
+    copy: Option<DecisionCopy>,
 ) -> AnyView {
     let name = member.name.clone();
     let machine = move || Vec::from_iter(nodes.get().into_iter().filter(|node| node.name == name));
     let is_leader = member.is_up && member.is_leader;
+    let has_decision = copy.is_some();
+    let record = match copy {
+        Some(DecisionCopy::OnDisk) => "decided to commit",
+        Some(DecisionCopy::Compacted) => "committed, then compacted",
+        None => "no decision",
+    };
     let is_highlighted = has_decision && highlights_part(player, "copies");
     view! {
-        <div class="bank-replica" class:down=!member.is_up class:leader=is_leader>
-            <div class="txn-line">{machine_buttons(player, machine)}<span>{is_leader.then_some("★ leader")}</span></div>
+        <div class="closeup-card bank-replica" class:down=!member.is_up>
+            <div class="txn-line">
+                {machine_buttons(player, machine)}
+                <span data-pictogram="crown" hidden=!is_leader>"leader"</span>
+            </div>
             <p class:good=has_decision data-evidence=is_highlighted>
-                <small>"log"</small>{if has_decision { "decided to commit" } else { "no decision" }}
+                <small data-pictogram="disk">"log"</small>{record}
             </p>
         </div>
     }

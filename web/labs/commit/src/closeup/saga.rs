@@ -1,4 +1,8 @@
 //! Lists a saga's plan, and uses its step numbers in the sequence diagram and the log records.
+//!
+//! A saga may send the same request several times, and a shard must carry it out only once. The
+//! shared numbers let a reader check this: a second `do step 1` arrives at a log that already says
+//! `step 1 done`.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::closeup::{BankDetails, SagaProgress};
@@ -11,6 +15,7 @@ use shardlab_ui::views::display::short_name;
 use super::signed_dollars;
 use crate::wording::AccountNames;
 
+/// The steps with their progress; `None` unless the transfer has a plan.
 pub(super) fn plan(player: Player, details: &BankDetails, names: &AccountNames) -> Option<AnyView> {
     let steps = Vec::from_iter(details.legs.iter().zip(1_usize..).filter_map(|(leg, number)| {
         let (class, status) = match leg.progress? {

@@ -29,9 +29,11 @@ fn page_contents(ids: &GeneratorsView) -> Option<Vec<Vec<&IdView>>> {
     let mut remaining = sorted.into_iter();
     let sizes =
         ids.leaves.iter().map(|leaf| (leaf.fill_per_mille * ids.page_capacity).div_ceil(1_000));
-    Some(sizes.map(|size| remaining.by_ref().take(size as usize).collect()).collect())
+    let pages = sizes.map(|size| Vec::from_iter(remaining.by_ref().take(size as usize)));
+    Some(pages.collect())
 }
 
+/// The newest IDs above the pages; `None` if the pages' contents are unknown.
 pub(super) fn index(model: &Model) -> Option<AnyView> {
     let pages = page_contents(&model.ids)?;
     let newest = &model.ids.recent[model.ids.recent.len().saturating_sub(NEWEST_COUNT)..];

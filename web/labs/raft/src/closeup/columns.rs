@@ -1,4 +1,8 @@
 //! The columns that may follow the log: each replica's data, voters, session table and age.
+//!
+//! Every cell shows one replica's own view, because the lessons are about the moments at which those
+//! views differ. For example, during a membership change, n1 may list three voters while n3 already
+//! lists five, and each counts a majority of its own list.
 
 use shardlab_layout::unit;
 use shardlab_ui::player::session::{NodeId, PowerState};
@@ -93,6 +97,7 @@ fn voter_list(row: Row<'_>, title: &str, voters: &[NodeId]) -> Tile {
         .caption(format!("{available} {condition}, {majority}\u{a0}needed"))
 }
 
+/// The latest applied request of each client, by which the replica recognizes a retry.
 fn session_table(row: Row<'_>) -> Tile {
     let lines = row.details.session_table.iter().map(|(client, number)| {
         format!("{}\u{a0}#{number}: done", row.context.display_name(*client))

@@ -1,5 +1,9 @@
 //! The columns that replace the log while an election is the subject: each node's term, its vote
 //! and its election timer. Terms and votes appear with the first election.
+//!
+//! An election is a race followed by a count, so both are drawn to be compared at a glance. The
+//! timers are bars on one scale, and a candidate has a *seat* for each voter, which fills when that
+//! vote arrives.
 
 use shardlab_lab_raft::view_model::ReplicaView;
 use shardlab_layout::unit;
@@ -49,18 +53,33 @@ fn vote_cell(row: Row<'_>, group: &[ReplicaView]) -> Tile {
     let Row { context, replica, .. } = row;
     let tile = match (row.state, replica.voted_for) {
         (ReplicaState::Candidate, _) => {
-            Tile::new("election waiting", format!("{} votes", vote_tally(replica)))
+            let has_voted = |voter: &ReplicaView| {
+                let mut responses = replica.vote_responses.iter();
+                voter.id == replica.id
+                    || responses.any(|vote| vote.voter == voter.id && vote.is_granted)
+            };
+            seats(row, group, has_voted).caption(format!("{} votes", vote_tally(replica)))
         }
-        (ReplicaState::Leader, _) => Tile::new(
-            "election good",
-            row.winning_tally(group).unwrap_or_else(|| "elected".to_owned()),
-        ),
+        (ReplicaState::Leader, _) => match row.winning_tally(group) {
+            Some(tally) => seats(row, group, |voter| row.has_vote_of(voter)).caption(tally),
+            None => Tile::new("election ballot", "elected"),
+        },
         (_, Some(candidate)) => {
             Tile::new("election ballot", format!("for {}", context.name(candidate)))
         }
         (_, None) => Tile::new("election absent", ""),
     };
     tile.highlight(row.has_part("votes"))
+}
+
+/// One seat for each voter of the candidate in `row`.
+fn seats(row: Row<'_>, group: &[ReplicaView], has_voted: impl Fn(&ReplicaView) -> bool) -> Tile {
+    let voters = group.iter().filter(|voter| row.replica.voters.contains(&voter.id));
+    let seats = voters.map(|voter| {
+        let look = if has_voted(voter) { "seat filled" } else { "seat" };
+        Tile { hue: term_hue(row.replica.term), ..Tile::new(look, row.context.name(voter.id)) }
+    });
+    Tile { parts: seats.collect(), ..Tile::new("election seats", "") }
 }
 
 /// All bars share one scale, so the shortest bar belongs to the next candidate.

@@ -1,17 +1,21 @@
 //! The lower row: each group with its copies of shards, key by key.
+//!
+//! There are two arrangements. A card for each group suits a migration, since the source's and the
+//! target's copies then stand side by side. A column for each machine suits replication: every
+//! replica shows its own ranges and its own log, so a follower visibly trails its leader.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::closeup::{
-    CopyRole, GroupCard, KeyRow, KeyState, ShardCopy, StoreCloseup,
+    CopyRole, GroupCard, KeyRow, KeyState, LogEntryView, ShardCopy, StoreCloseup,
 };
 use shardlab_layout::unit;
 use shardlab_ui::closeup::marks::{highlights_part, node_chip};
 use shardlab_ui::player::{Player, Target};
 use shardlab_ui::views::display::short_name;
 
-use super::key_line::MIN_REQUESTS;
+use super::key_line::{MIN_REQUESTS, share_of_requests};
 use super::shard_color;
-use super::style::{Cards, MapStyle, Style, Vocabulary};
+use super::style::{Cards, MapStyle, Style};
 
 /// More machines than this would be too narrow to read, so their groups are drawn instead.
 const MAX_MACHINES: usize = 7;
@@ -42,10 +46,11 @@ pub(super) fn arrangement(store: &StoreCloseup, style: Style) -> Cards {
 pub(super) fn by_machine(player: Player, store: &StoreCloseup, style: Style) -> AnyView {
     let machines = machines(store);
     let column = |machine: &String| {
-        let replicas = store.groups.iter().map(|group| replica(player, group, machine, style));
+        let replicas =
+            store.groups.iter().map(|group| replica(player, group, machine, store, style));
         view! {
             <div class="closeup-card">
-                <div class="kv-heading">{node_chip(player, machine)}</div>
+                <div class="kv-heading" data-pictogram="server">{node_chip(player, machine)}</div>
                 {replicas.collect_view()}
             </div>
         }
@@ -56,28 +61,53 @@ pub(super) fn by_machine(player: Player, store: &StoreCloseup, style: Style) -> 
 }
 
 /// The group's replica on `machine`, or an empty cell.
-fn replica(player: Player, group: &GroupCard, machine: &String, style: Style) -> AnyView {
+fn replica(
+    player: Player,
+    group: &GroupCard,
+    machine: &String,
+    store: &StoreCloseup,
+    style: Style,
+) -> AnyView {
     if !group.machines.contains(machine) {
         return view! { <div class="kv-replica"></div> }.into_any();
     }
     let is_leader = group.leader.as_ref() == Some(machine);
     let mark = is_leader && highlights_part(player, "leaders");
     let role = if is_leader { "leader" } else { "follower" };
-    let copies =
-        group.shards.iter().map(|copy| shard(player, copy, short_name(machine), &[], style));
+    let running = group.replicas.iter().find(|replica| replica.machine == *machine);
+    // A crashed machine has no state to read, so the group's shards mark its place.
+    let copies = running.map_or(&group.shards, |replica| &replica.shards);
+    let copies = copies.iter().map(|copy| shard(player, copy, short_name(machine), store, style));
     view! {
         <div class="kv-replica" data-replica=role data-evidence=mark>
+            <small data-pictogram=is_leader.then_some("crown")>{role}</small>
             <div class="kv-shards">{copies.collect_view()}</div>
-            <small>{role}</small>
+            {running.and_then(|replica| log(player, &replica.log))}
         </div>
     }
     .into_any()
 }
 
+/// A replica's latest log entries, which are dashed until it knows that they are committed.
+fn log(player: Player, entries: &[LogEntryView]) -> Option<AnyView> {
+    let cell = |entry: &LogEntryView| {
+        view! {
+            <li class:kv-split-entry=entry.is_split class:kv-uncommitted=!entry.is_committed
+                data-evidence=highlights_part(player, &entry.text)>{entry.text.clone()}</li>
+        }
+        .into_any()
+    };
+    let cells = entries.iter().map(cell).collect_view();
+    (!entries.is_empty()).then(|| {
+        view! { <div class="kv-log"><small>"Raft log"</small><ol>{cells}</ol></div> }.into_any()
+    })
+}
+
+/// A group's machines, its share of the load and its shards.
 fn card(player: Player, group: &GroupCard, store: &StoreCloseup, style: Style) -> AnyView {
     let machines = group.machines.iter().map(|node| node_chip(player, node));
-    let title = (style.words == Vocabulary::MongoDb)
-        .then(|| view! { <b>{style.words.group(&group.label, store)}</b> });
+    let title =
+        style.words.is_product().then(|| view! { <b>{style.words.group(&group.label, store)}</b> });
     // Groups on the same machines differ only in the number that ends their labels.
     let ordinal = group.label.find('(').map(|start| group.label[start..].to_owned());
     let version = group.map_version.filter(|version| *version > 0);
@@ -90,13 +120,10 @@ fn card(player: Player, group: &GroupCard, store: &StoreCloseup, style: Style) -
         Some(_) if store.omitted_shards > 0 => "None of the shards shown",
         Some(_) => "Empty",
     });
-    let copies = group
-        .shards
-        .iter()
-        .map(|copy| shard(player, copy, &group.label, &changed_keys(store, copy), style));
+    let copies = group.shards.iter().map(|copy| shard(player, copy, &group.label, store, style));
     view! {
         <div class="closeup-card" data-evidence=highlights_part(player, &format!("group {}", group.label))>
-            <div class="kv-heading">
+            <div class="kv-heading" data-pictogram="server">
                 {title}{machines.collect_view()}{ordinal}{load_meter(group, store)}
                 <span class="kv-version closeup-label" data-tone=is_behind.then_some("waiting")>
                     {shown_version.map(|version| format!("on map v{version}"))}
@@ -119,7 +146,7 @@ fn load_meter(group: &GroupCard, store: &StoreCloseup) -> Option<AnyView> {
     };
     let ranges = store.ranges.iter().filter(|range| serves(range.shard));
     let requests: u64 = ranges.flat_map(|range| range.requests.values()).sum();
-    let share = format!("{}%", (requests * 100 + store.request_count / 2) / store.request_count);
+    let share = share_of_requests(requests, store);
     let text = format!("{share} of load");
     let meter =
         view! { <span class="kv-meter"><i style=("--load", share)></i><b>{text}</b></span> };
@@ -144,7 +171,7 @@ fn shard(
     player: Player,
     copy: &ShardCopy,
     group: &str,
-    changed_keys: &[&str],
+    store: &StoreCloseup,
     style: Style,
 ) -> AnyView {
     let (tone, role) = match copy.role {
@@ -154,6 +181,8 @@ fn shard(
         CopyRole::Incoming => ("moved", "incoming"),
         CopyRole::Fetching => ("moved", "serving, fetching"),
     };
+    let pictogram = if copy.role == CopyRole::Frozen { "lock" } else { "database" };
+    let changed_keys = changed_keys(store, copy);
     let name = format!("s{}", copy.shard);
     let mark = player.is_highlighted(&Target::Shard(copy.shard.into()))
         || highlights_part(player, &format!("{name} on {group}"));
@@ -169,7 +198,7 @@ fn shard(
     view! {
         <div class="kv-shard" data-copy=role data-evidence=mark style=("--hue", shard_color(copy.shard))>
             <div class="kv-heading">
-                <b>{style.words.shard(copy.shard)}</b><span class="closeup-label" data-tone=tone>{role}</span>
+                <b data-pictogram=pictogram>{style.words.shard(copy.shard, store)}</b><span class="closeup-label" data-tone=tone>{role}</span>
                 {backlog.map(|text| view! { <small class="kv-backlog">{text}</small> })}
             </div>
             <ul>
@@ -188,7 +217,7 @@ fn key_row(player: Player, row: &KeyRow, group: &str, is_changed: bool, style: S
         KeyState::Current => ("current", None),
         KeyState::Missing => ("missing", Some("not yet")),
         KeyState::Outdated => ("outdated", Some("old")),
-        KeyState::Lost if style.has_losses => ("lost", Some("lost")),
+        KeyState::Lost if style.has_losses => ("lost", Some("(newer write lost)")),
         KeyState::Lost if row.is_stored => ("current", None),
         KeyState::Lost => ("missing", None),
     };

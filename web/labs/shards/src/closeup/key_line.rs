@@ -1,4 +1,8 @@
 //! The sorted keys of a range-sharded store in one line, with its cuts and each key's load.
+//!
+//! The cards of the groups show where a range is stored, but not why it was cut there. On the line,
+//! a range is as wide as it has keys and a bar is as tall as its key has requests, so the reader
+//! can see whether a cut halves the rows or the load.
 
 use std::collections::BTreeSet;
 
@@ -14,6 +18,11 @@ use super::style::Style;
 
 /// Fewer requests than this say nothing about the distribution of the load.
 pub(super) const MIN_REQUESTS: u64 = 10;
+
+/// Formats `requests` as a rounded percentage of the store's, of which there must be some.
+pub(super) fn share_of_requests(requests: u64, store: &StoreCloseup) -> String {
+    format!("{}%", (requests * 100 + store.request_count / 2) / store.request_count)
+}
 
 /// Returns `None` under hash sharding.
 pub(super) fn line(player: Player, store: &StoreCloseup, style: Style) -> Option<AnyView> {
@@ -63,7 +72,7 @@ fn section(player: Player, range: &RangeView, store: &StoreCloseup, style: Style
     let width = if keys.is_empty() { range.key_count.max(1) } else { keys.len() as u64 };
     let share = (store.request_count >= MIN_REQUESTS).then(|| {
         let requests: u64 = range.requests.values().sum();
-        format!("{}%", (requests * 100 + store.request_count / 2) / store.request_count)
+        share_of_requests(requests, store)
     });
     let cut_mark = highlights_part(player, &format!("split {}", range.start_key));
     view! {
@@ -71,7 +80,7 @@ fn section(player: Player, range: &RangeView, store: &StoreCloseup, style: Style
             <span class="kv-cut" title=format!("Split at {}", range.start_key) data-evidence=cut_mark></span>
             <div class="kv-tiles">{tiles}{size.map(|size| view! { <code>{size}</code> })}</div>
             <p data-evidence=highlights_part(player, "load")>
-                <b>{style.words.shard(range.shard)}</b>
+                <b>{style.words.shard(range.shard, store)}</b>
                 {share.map(|share| view! { <span><b>{share}</b><small>" of requests"</small></span> })}
             </p>
         </li>

@@ -28,15 +28,17 @@ pub(super) fn row(player: Player, store: &StoreCloseup, style: Style) -> AnyView
 fn controller_card(player: Player, store: &StoreCloseup, style: Style) -> Option<AnyView> {
     let map = match style.maps {
         MapStyle::Hidden => return None,
-        MapStyle::History => history(player, store),
+        MapStyle::History => history(player, store, style),
         MapStyle::Small | MapStyle::Large => {
             shard_map(player, store, &store.map, "Shard map", "map", style)
         }
     };
     let nodes = store.controllers.iter().map(|node| node_chip(player, node));
     let card = view! {
-        <div class="closeup-card" data-evidence=highlights_part(player, "controller")>
-            <div class="kv-heading"><b>{style.words.controller()}</b>{nodes.collect_view()}</div>
+        <div class="kv-actor">
+            <div class="kv-figure" data-pictogram="map" data-evidence=highlights_part(player, "controller")>
+                <b>{style.words.controller()}</b><div>{nodes.collect_view()}</div>
+            </div>
             {map}
         </div>
     };
@@ -44,7 +46,7 @@ fn controller_card(player: Player, store: &StoreCloseup, style: Style) -> Option
 }
 
 /// Each recent version exactly as it was published, beside the groups that have reached it.
-fn history(player: Player, store: &StoreCloseup) -> AnyView {
+fn history(player: Player, store: &StoreCloseup, style: Style) -> AnyView {
     let version = |(index, map): (usize, &ShardMap)| {
         let previous = index.checked_sub(1).map(|index| &store.map_history[index]);
         let entry = |entry: &MapEntry| {
@@ -52,27 +54,30 @@ fn history(player: Player, store: &StoreCloseup) -> AnyView {
             let is_unchanged = previous.is_some_and(|map| map.entries.iter().any(is_same));
             view! {
                 <span class="closeup-chip" class:kv-unchanged=is_unchanged style=("--hue", shard_color(entry.shard))>
-                    {format!("s{} → {}", entry.shard, entry.owner)}
+                    {format!("{} → {}", style.words.shard(entry.shard, store), entry.owner)}
                 </span>
             }
             .into_any()
         };
         let groups = store.groups.iter().filter(|group| group.map_version == Some(map.version));
-        let labels = Vec::from_iter(groups.map(|group| group.label.as_str())).join(", ");
+        let marker = |group: &GroupCard| {
+            view! { <span data-pictogram="server">{group.label.clone()}</span> }.into_any()
+        };
         view! {
             <li data-evidence=highlights_part(player, &format!("v{}", map.version))>
                 <b>{format!("v{}", map.version)}</b>
                 {map.entries.iter().map(entry).collect_view()}
-                <small>{(!labels.is_empty()).then(|| format!("◂ {labels}"))}</small>
+                <small>{groups.map(marker).collect_view()}</small>
             </li>
         }
         .into_any()
     };
     let versions = store.map_history.iter().enumerate().map(version).collect_view();
-    view! { <ol class="kv-history" aria-label="Versions of the shard map">{versions}</ol> }
+    view! { <ol class="closeup-card kv-history" aria-label="Versions of the shard map">{versions}</ol> }
         .into_any()
 }
 
+/// A person or a router, with its cached map and its latest request in a speech bubble.
 fn client_card(player: Player, client: &ClientCard, store: &StoreCloseup, style: Style) -> AnyView {
     let name = short_name(&client.node);
     let map = client
@@ -80,9 +85,10 @@ fn client_card(player: Player, client: &ClientCard, store: &StoreCloseup, style:
         .as_ref()
         .filter(|_| style.maps != MapStyle::Hidden)
         .map(|map| shard_map(player, store, map, "Cached map", &format!("map {name}"), style));
+    let pictogram = if style.words.is_product() { "router" } else { "person" };
     view! {
-        <div class="closeup-card" class:down=client.map.is_none()>
-            <div class="kv-heading"><b>{style.words.client()}</b>{node_chip(player, &client.node)}</div>
+        <div class="kv-actor">
+            <div class="kv-figure" data-pictogram=pictogram><div>{node_chip(player, &client.node)}</div></div>
             {map}
             <div class="kv-request" data-evidence=highlights_part(player, &format!("request {name}"))>
                 {client.request.as_ref().map(request)}
@@ -128,27 +134,28 @@ fn shard_map(
             source.map(|_| format!("moving to {}", style.words.group(&entry.owner, store)));
         let is_stale = is_misleading(entry);
         view! {
-            <li class="closeup-chip" class:kv-stale=is_stale data-evidence=mark
+            <li class:kv-stale=is_stale data-evidence=mark
                 style=("--hue", shard_color(entry.shard))>
-                <b>{entry.bounds.clone().unwrap_or_else(|| style.words.shard(entry.shard))}</b><i>"→"</i>
-                <span role=is_stale.then_some("deletion")>{owner}</span>
+                <b>{entry.bounds.clone().unwrap_or_else(|| style.words.shard(entry.shard, store))}</b>
+                <span data-pictogram="server" role=is_stale.then_some("deletion")>{owner}</span>
                 {moving.map(|text| view! { <small class="kv-moving">{text}</small> })}
             </li>
         }
     };
     let is_stale = map.entries.iter().any(is_misleading);
     view! {
-        <div class="kv-map-title closeup-label">
-            {format!("{title} v{}", map.version)}
-            <b data-tone="waiting">{is_stale.then_some(" · stale")}</b>
+        <div class="closeup-card kv-sheet" data-evidence=highlights_part(player, part)>
+            <div class="kv-map-title">
+                {format!("{title} v{}", map.version)}
+                <b data-tone="waiting">{is_stale.then_some(" · stale")}</b>
+            </div>
+            <ul class="kv-map">{map.entries.iter().map(entry).collect_view()}</ul>
         </div>
-        <ul class="kv-map" data-evidence=highlights_part(player, part)>
-            {map.entries.iter().map(entry).collect_view()}
-        </ul>
     }
     .into_any()
 }
 
+/// The request and its outcome so far, including the detours that it took.
 fn request(request: &LatestRequest) -> AnyView {
     let (tone, mut status) = match &request.state {
         RequestState::Waiting => ("waiting", "waiting".to_owned()),

@@ -63,6 +63,7 @@ fn anchor(endpoint: Endpoint, store: &StoreCloseup, style: Style) -> Point {
     }
 }
 
+/// Only two groups leave room for a lane. With more, their messages arch through the gap.
 fn has_lane(store: &StoreCloseup, style: Style) -> bool {
     store.groups.len() == 2 && groups::arrangement(store, style) == Cards::Groups
 }
@@ -99,6 +100,7 @@ impl Flight {
     }
 }
 
+/// The messages of either the lane or the gap, keyed so that each keeps its element as it moves.
 fn chips(player: Player, store: Memo<StoreCloseup>, style: Style, is_lane: bool) -> AnyView {
     let flights = move || {
         let (now, store) = (player.render_time(), store.read());
@@ -113,6 +115,7 @@ fn chips(player: Player, store: Memo<StoreCloseup>, style: Style, is_lane: bool)
     )
 }
 
+/// The gap between the rows, with its messages.
 pub(super) fn band(player: Player, store: Memo<StoreCloseup>, style: Style) -> AnyView {
     let chips = chips(player, store, style, /* is_lane */ false);
     view! { <div class="kv-network">{chips}</div> }.into_any()
@@ -133,6 +136,7 @@ pub(super) fn lane(player: Player, store: Memo<StoreCloseup>, style: Style) -> A
     view! { <div class="kv-network kv-lane">{arrow}{chips}</div> }.into_any()
 }
 
+/// A message's route and its label, which a task lets the learner select and drop.
 fn chip(player: Player, Flight { message, route, position }: Flight) -> AnyView {
     let color = match message.shard {
         _ if message.class == MessageClass::Reject => "var(--waiting)".to_owned(),

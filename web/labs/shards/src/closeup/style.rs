@@ -1,4 +1,8 @@
 //! The names and the parts that a scenario's `# closeup:` comments choose for the picture.
+//!
+//! A step should show only what it explains, and a lesson about a product should use that product's
+//! words. [`Style`] carries these choices to the drawing code, and [`remove_hidden`] drops the data
+//! of hidden parts beforehand, so that no message travels to a card that is absent.
 
 use shardlab_lab_shards::closeup::{Endpoint, StoreCloseup};
 use shardlab_ui::closeup::CloseupOptions;
@@ -10,30 +14,41 @@ pub(super) enum Vocabulary {
     Ranges,
     /// MongoDB calls a group a shard, and a range a chunk.
     MongoDb,
+    /// Vitess calls a group a shard, and knows a range only by its bounds.
+    Vitess,
 }
 
 impl Vocabulary {
-    pub(super) fn shard(self, shard: u16) -> String {
+    pub(super) fn shard(self, shard: u16, store: &StoreCloseup) -> String {
         match self {
-            Self::Shards => format!("s{shard}"),
+            Self::Shards => format!("Shard {shard}"),
             Self::Ranges => format!("Range {shard}"),
             Self::MongoDb => format!("Chunk {shard}"),
+            Self::Vitess => {
+                let entry = store.map.entries.iter().find(|entry| entry.shard == shard);
+                entry.and_then(|entry| entry.bounds.clone()).unwrap_or_default()
+            }
         }
     }
 
     pub(super) fn controller(self) -> &'static str {
-        if self == Self::MongoDb { "Config server" } else { "Controller" }
+        match self {
+            Self::Shards | Self::Ranges => "Controller",
+            Self::MongoDb => "Config server",
+            Self::Vitess => "Topology service",
+        }
     }
 
-    pub(super) fn client(self) -> &'static str {
-        if self == Self::MongoDb { "Router" } else { "Client" }
+    /// In a product, the store's client is a router, and a group has a name besides its machines.
+    pub(super) fn is_product(self) -> bool {
+        matches!(self, Self::MongoDb | Self::Vitess)
     }
 
     /// The name of the group with this label.
     pub(super) fn group(self, label: &str, store: &StoreCloseup) -> String {
         let mut lettered = store.groups.iter().zip('A'..='Z');
         match lettered.find(|(group, _)| group.label == label) {
-            Some((_, letter)) if self == Self::MongoDb => format!("Shard {letter}"),
+            Some((_, letter)) if self.is_product() => format!("Shard {letter}"),
             _ => label.to_owned(),
         }
     }
@@ -64,6 +79,7 @@ pub(super) struct Style {
     /// The author's choice, which `groups::arrangement` overrides if the machines are too many.
     pub cards: Cards,
     pub has_move_steps: bool,
+    /// A group that is behind the controller shows the version of its map.
     pub has_lag: bool,
     /// Only the course may hide losses, so that a link cannot pass off a faulty run as a clean one.
     pub has_losses: bool,
@@ -72,6 +88,7 @@ pub(super) struct Style {
 impl Style {
     pub(super) fn new(options: &CloseupOptions<'_>, is_in_course: bool) -> Self {
         let words = match options.shard_name {
+            _ if options.gateway_name == Some("VTGate") => Vocabulary::Vitess,
             Some("Chunk") => Vocabulary::MongoDb,
             Some("Range") => Vocabulary::Ranges,
             _ => Vocabulary::Shards,
@@ -107,13 +124,19 @@ pub(super) fn remove_hidden(store: &mut StoreCloseup, options: &CloseupOptions<'
     if options.hides("key-line") {
         store.ranges.clear();
     }
-    if options.hides("values") {
-        let copies = store.groups.iter_mut().flat_map(|group| &mut group.shards);
-        copies.flat_map(|copy| &mut copy.rows).for_each(|row| row.value.clear());
+    for group in &mut store.groups {
+        if options.hides("logs") {
+            group.replicas.iter_mut().for_each(|replica| replica.log.clear());
+        }
+        if options.hides("values") {
+            let on_replicas = group.replicas.iter_mut().flat_map(|replica| &mut replica.shards);
+            let copies = group.shards.iter_mut().chain(on_replicas);
+            copies.flat_map(|copy| &mut copy.rows).for_each(|row| row.value.clear());
+        }
     }
 }
 
-/// Shortens `ann = #0, bob = #1` to `ann, bob`.
+/// Shortens `ann = fox, bob = owl` to `ann, bob`.
 pub(super) fn without_values(text: &str) -> String {
     let keys = text.split(", ").map(|part| part.split_once(" = ").map_or(part, |(key, _)| key));
     Vec::from_iter(keys).join(", ")

@@ -1,4 +1,7 @@
 //! The lines below the groups: the steps of a move, the harm done, and what the picture omits.
+//!
+//! The cards show only the present, whereas strategies differ in the order of their steps and in
+//! their cost. The downtime is a bar on a fixed scale, so that successive runs can be compared.
 
 use leptos::prelude::*;
 use shardlab_lab_shards::closeup::{MoveStep, MoveView, StoreCloseup};
@@ -46,13 +49,15 @@ fn move_steps(player: Player, migration: &MoveView) -> AnyView {
         let current = (Some(index) == current_index).then_some("step");
         view! { <li aria-current=current data-evidence=highlights_part(player, name)>{label}</li> }
     });
+    let downtime_millis = (downtime.0 / 1_000).to_string();
     let downtime =
         (downtime.0 > 0).then(|| format!("unavailable for {}", unit::time(downtime.0 as f64)));
     view! {
         <div class="kv-move" data-evidence=highlights_part(player, "move")>
-            <b>{format!("{verb} s{shard} from {from} to {to}")}</b>
+            <b>{format!("{verb} shard {shard} from {from} to {to}")}</b>
             <ol>{steps.collect_view()}</ol>
-            <span data-tone="waiting" data-evidence=highlights_part(player, "downtime")>{downtime}</span>
+            <span data-tone="waiting" style=("--millis", downtime_millis)
+                data-evidence=highlights_part(player, "downtime")>{downtime}</span>
         </div>
     }
     .into_any()

@@ -2,12 +2,13 @@
 //!
 //! The picture normally follows one statement, so shards that serve other clients look idle. While
 //! that statement belongs to the crowd, a list of all its members replaces the statement and the
-//! result, and each shard's link is labelled with the members that have asked it.
+//! result. Each member also stands on the link of the shard that it has asked, so a hot spot is
+//! visible as a queue.
 
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, ShardTraffic, closeup_view};
+use shardlab_lab_sql::inspect::closeup::{CloseupView, ShardTraffic, closeup_view, person_color};
 use shardlab_layout::unit;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::CloseupOptions;
@@ -15,7 +16,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
 use super::Closeup;
-use super::grid::row_color;
+use super::grid::hue;
 
 /// Each member costs a scan of the recent events.
 const MAX_VISITORS: usize = 6;
@@ -97,13 +98,23 @@ pub(super) fn merge(model: &mut CloseupView, visitors: &[Visitor]) {
     }
 }
 
+/// The visitors that have asked `shard`, side by side; `None` if there are none.
+pub(super) fn queue(visitors: &[Visitor], shard: usize) -> Option<AnyView> {
+    let callers = visitors.iter().filter(|visitor| visitor.asked_shards.contains(&shard));
+    let figure = |visitor: &Visitor| {
+        view! { <span data-pictogram="person" style=("--hue", hue(person_color(&visitor.name)))>{visitor.name.clone()}</span> }.into_any()
+    };
+    let figures: Vec<_> = callers.map(figure).collect();
+    (!figures.is_empty()).then(|| view! { <div class="rows-queue">{figures}</div> }.into_any())
+}
+
+/// Lists each visitor with its request, and with a bar as long as its wait.
 pub(super) fn card(closeup: Closeup, visitors: &[Visitor]) -> AnyView {
     let latencies = visitors.iter().filter_map(|visitor| visitor.latency_micros);
     let full_bar_micros = latencies.fold(FULL_BAR_MICROS, i64::max);
     let lines: Vec<_> = visitors.iter().map(|visitor| line(visitor, full_bar_micros)).collect();
     view! {
-        <div class="closeup-card rows-crowd" data-evidence=closeup.highlights("crowd")>
-            <div class="rows-card-title"><b>"Visitors"</b></div>
+        <div class="rows-crowd" role="group" aria-label="Visitors" data-evidence=closeup.highlights("crowd")>
             {lines}
         </div>
     }
@@ -111,12 +122,13 @@ pub(super) fn card(closeup: Closeup, visitors: &[Visitor]) -> AnyView {
 }
 
 fn line(visitor: &Visitor, full_bar_micros: i64) -> AnyView {
-    let color = visitor.color.map_or_else(|| "var(--text-secondary)".to_owned(), row_color);
     let latency = visitor.latency_micros.map(|micros| micros as f64);
     let share = latency.unwrap_or(0.0) / full_bar_micros as f64;
     view! {
-        <div class="rows-visitor" style=("--hue", color) style=("--share", format!("{share:.3}"))>
-            <span>{visitor.name.clone()}" → "<b>{visitor.subject.clone()}</b></span>
+        <div class="rows-visitor" data-pictogram="person"
+            style=("--pictogram-color", hue(person_color(&visitor.name)))
+            style=("--hue", hue(visitor.color)) style=("--share", format!("{share:.3}"))>
+            <span>{visitor.name.clone()}" "<b>{visitor.subject.clone()}"?"</b></span>
             <span>{latency.map_or_else(|| "waiting…".to_owned(), unit::time)}</span>
             <i></i>
         </div>

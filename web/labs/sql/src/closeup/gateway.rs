@@ -1,4 +1,8 @@
 //! The cards in front of the shards: the gateway, the result, a running job and the caches.
+//!
+//! The reader sees every row, but the gateway knows only the sharding rule. Its card therefore spells
+//! out its reasoning, as in `hash(7) → Shard 2`, and keeps a tally of what the statement has cost.
+//! The other cards stand on the client's side, and appear only in runs that need them.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::{Answer, CacheCard, CloseupView, Route};
@@ -31,7 +35,7 @@ pub(super) fn card(closeup: Closeup) -> AnyView {
         <div class="closeup-card rows-gateway" role="group" aria-label=title
             data-evidence=move || closeup.highlights("gateway") || closeup.highlights("map")>
             <div class="rows-card-title">
-                <b>{title}</b>
+                <b data-pictogram="router">{title}</b>
                 {nodes::buttons(player, move || model.read().gateways.clone())}
             </div>
             <div class="rows-routes">{routes}</div>
@@ -50,6 +54,7 @@ fn shard_map(model: &CloseupView) -> Vec<Route> {
     entries.collect()
 }
 
+/// One routing decision, in the color of the rows that it looks for.
 fn route(closeup: Closeup, Route { reason, shard, color }: Route) -> AnyView {
     let target = match shard {
         Some(id) => {
@@ -83,6 +88,7 @@ fn tally(model: &CloseupView) -> Option<Tally> {
     (asked > 0 && total > 1).then_some(tally)
 }
 
+/// The statement's rows or error, or an empty place for them while the statement runs.
 pub(super) fn result(closeup: Closeup) -> AnyView {
     let statement = closeup.select(|model| model.statement.clone());
     (move || statement.get().map(|statement| result_card(closeup, statement.answer))).into_any()
@@ -175,7 +181,7 @@ fn cache_card(closeup: Closeup, cache: ReadSignal<CacheCard>) -> AnyView {
     view! {
         <div class="closeup-card" data-evidence=move || closeup.highlights("cache")>
             <div class="rows-card-title">
-                <b>"Cache"</b>
+                <b data-pictogram="memory">"Cache"</b>
                 {nodes::buttons(closeup.player, move || vec![cache.read().node.clone()])}
             </div>
             {move || grids(closeup, &cache.read().entries)}

@@ -1,5 +1,8 @@
 //! Draws a few rows under their column names.
 //!
+//! Stored tables, messages and results all use this grid, so a row looks the same wherever it is, and
+//! the reader can follow it by its color. A row that queries cannot see yet has a note that says why.
+//!
 //! A grid nests no reactive closure, so its caller redraws it whole when a row or highlight changes.
 
 use leptos::prelude::*;
@@ -84,6 +87,7 @@ pub(super) fn row(closeup: Closeup, columns: &[ColumnLabel], row: &GridRow) -> A
         RowState::LockedBy(client) => ("locked", Some(format!("locked by {client}"))),
         RowState::UncommittedWrite => ("written", Some("not committed".to_owned())),
         RowState::UncommittedDelete => ("deleted", Some("delete not committed".to_owned())),
+        RowState::Pending => ("pending", Some("not here yet".to_owned())),
         RowState::Imported => ("imported", Some("copy, not yet in use".to_owned())),
     };
     let cells = columns.iter().zip(&row.cells).map(|(column, text)| {

@@ -1,4 +1,8 @@
 //! Presents secondary indexes as a reader expects them: sorted, and pointing to their rows.
+//!
+//! The database stores a global index as one more table, but a reader must not take an entry for a
+//! second copy of its row. An entry is therefore drawn as in the index of a book, such as `Ann → 1`.
+//! The view model marks an index by the caption of its grid.
 
 use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid};
 

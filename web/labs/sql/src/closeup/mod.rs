@@ -1,10 +1,16 @@
 //! The close-up of a SQL cluster: its actual rows, where they are stored and while they travel.
 //!
-//! Each shard has a column. Its card is at the top, and messages move along the link below it to the
-//! gateway, where the replies come to rest. The statement stands above
-//! the columns, and its result beside them. `docs/course/rows.md` lists the highlights and inputs.
+//! The cost of a distributed query lies in the shards that it asks and the rows that it moves, so
+//! the picture lays out the query's whole path. The client speaks its statement on the left. A wire
+//! leads from there to the gateway at the bottom, and a link from the gateway up to each shard.
+//! Replies come down those links, and the result comes to rest below the client.
+//!
+//! `closeup_view` describes the moment at the playhead. This module removes what would distract a
+//! reader, and shares the rest with its parts through [`Closeup`]. All positions come from
+//! `closeup-rows.css`. `docs/course/rows.md` lists the highlights and inputs.
 
 mod crowd;
+mod fan_out;
 mod gateway;
 pub(crate) mod grid;
 mod indexes;
@@ -17,7 +23,8 @@ mod size;
 mod sketch;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, closeup_view};
+use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, closeup_view, person_color};
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::closeup::{PictureInputs, is_hidden, publish_name_colors};
 use shardlab_ui::player::{Player, Target};
@@ -29,6 +36,8 @@ use shardlab_ui::widgets::transient_list::positional_list;
 struct Closeup {
     player: Player,
     model: Memo<CloseupView>,
+    /// The clients that are drawn together. Empty while the picture follows a single statement.
+    visitors: Memo<Vec<crowd::Visitor>>,
     /// The decisions that a task lets the learner make on the picture. Empty outside a task.
     inputs: StoredValue<PictureInputs>,
 }
@@ -55,7 +64,17 @@ impl Closeup {
     }
 }
 
+/// The cluster's rows or, if the scenario hides them, only the timing of its replies.
 pub(crate) fn picture(player: Player, cluster: usize) -> AnyView {
+    let hides_rows = Memo::new(move |_| is_hidden(&player.text.read(), "all-rows"));
+    let choose = move || {
+        let draw = if hides_rows.get() { fan_out::picture } else { rows_picture };
+        untrack(|| draw(player, cluster))
+    };
+    choose.into_any()
+}
+
+fn rows_picture(player: Player, cluster: usize) -> AnyView {
     let followed = player.watch_sampled(move |session| {
         let client = player.find_highlight(|target| match target {
             Target::Statement(client) => Some(client.clone()),
@@ -79,7 +98,7 @@ pub(crate) fn picture(player: Player, cluster: usize) -> AnyView {
     let inputs = PictureInputs::from_context();
     // Room for the rows that a choice will move would tell the learner whether it is a good one.
     let size = size::watch(player, cluster, model, /* looks_ahead */ inputs.0.is_empty());
-    let closeup = Closeup { player, model, inputs: StoredValue::new(inputs) };
+    let closeup = Closeup { player, model, visitors, inputs: StoredValue::new(inputs) };
     publish_name_colors(move || {
         let colors = model.read().name_colors.clone();
         colors.into_iter().map(|(name, color)| (name, grid::row_color(color))).collect()
@@ -96,11 +115,13 @@ pub(crate) fn picture(player: Player, cluster: usize) -> AnyView {
         <div class="rows-closeup" data-role="rows-closeup"
             class:rows-without-nodes=move || is_hidden(&player.text.read(), "nodes")
             class:rows-without-side=move || size.read().result_width == 0.0
+            class:rows-unsharded=move || model.read().shards.len() == 1
             class:rows-stored-only=move || is_hidden(&player.text.read(), "gateway")
             style=("--shards-width", move || size.read().shards_width.to_string())
             style=("--shard-height", move || size.read().shard_height.to_string())
             style=("--link-height", move || size.read().link_height.to_string())
             style=("--result-width", move || size.read().result_width.to_string())
+            style=("--result-height", move || size.read().result_height.to_string())
             style=("--statement-length", move || size.read().statement_length.to_string())>
             <div class="rows-heading">{statement(closeup)}{omissions(closeup)}</div>
             <div class="rows-shards">{shards}{shuffle::arcs(closeup)}</div>
@@ -143,16 +164,24 @@ fn omit_unused_ranges(model: &mut CloseupView) {
     }
 }
 
+/// The client, with its statement in a speech bubble. It keeps its place while nobody is asking.
 fn statement(closeup: Closeup) -> AnyView {
-    let current = closeup.select(|model| model.statement.clone());
-    let text = move || {
-        let statement = current.get()?;
-        Some(view! {
-            <span class="closeup-label">{statement.client}": "</span>
-            <code>{crate::highlight::code(&statement.text)}</code>
-        })
-    };
-    view! { <p class="rows-statement" data-evidence=move || closeup.highlights("statement")>{text}</p> }.into_any()
+    let client = closeup.select(|model| Some(capitalize(&model.statement.as_ref()?.client)));
+    let text = closeup.select(|model| Some(model.statement.as_ref()?.text.clone()));
+    let color = closeup.select(|model| {
+        let name = capitalize(&model.statement.as_ref()?.client);
+        model.name_colors.get(&name).copied().or_else(|| person_color(&name))
+    });
+    view! {
+        <div class="rows-client" class:rows-silent=move || text.read().is_none()
+            style=("--hue", move || grid::hue(color.get()))>
+            <b data-pictogram="person">{move || client.get().unwrap_or_else(|| "Client".to_owned())}</b>
+            <p class="rows-statement" data-evidence=move || closeup.highlights("statement")>
+                <code>{move || text.get().map(|text| crate::highlight::code(&text).into_any())}</code>
+            </p>
+        </div>
+    }
+    .into_any()
 }
 
 /// Says how many shards and tables exceed the picture's limits.

@@ -1,4 +1,7 @@
-//! The machines behind a card, with a star beside the leader of a replicated shard.
+//! The machines behind a card, with a crown on the leader of a replicated shard.
+//!
+//! A shard is a set of rows, whereas faults strike machines. Each machine therefore has a button of
+//! its own, which shows its fault and lets the learner choose it as the target of an action.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::NodeView;
@@ -17,8 +20,8 @@ pub(super) fn buttons(
 fn button(player: Player, node: ReadSignal<NodeView>) -> AnyView {
     view! {
         <span class="rows-node">
-            <span class="rows-leader" role="img" aria-label="leader" title="Leader"
-                hidden=move || !node.read().is_leader>"★"</span>
+            <span class="rows-leader" role="img" aria-label="leader" title="Leader" data-pictogram="crown"
+                hidden=move || !node.read().is_leader></span>
             {move || node_chip(player, &node.read().name)}
         </span>
     }

@@ -1,4 +1,7 @@
 //! The titles of the cards, which a lesson can change with `# closeup: name gateway VTGate`.
+//!
+//! A title must not use a term before the lesson has introduced it. While one shard holds all the
+//! rows, it is therefore called "Database", and becomes "Shard 0" only when the rows are divided.
 
 use shardlab_lab_sql::inspect::closeup::{CloseupView, RowState, ShardCard};
 use shardlab_ui::closeup::{CloseupOptions, is_hidden};

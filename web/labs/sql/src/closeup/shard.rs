@@ -1,4 +1,11 @@
 //! One shard's card, and the link on which its messages travel to and from the gateway.
+//!
+//! The column tells stored rows from copies by their place. Stored rows are in the card's tables.
+//! A copy travels on the link, and then rests either in the *inbox* at the gateway's end or, if the
+//! shard needs it for a join, in the *tray* at the bottom of the card.
+//!
+//! A message's position is the share of its real transit time that has passed, so a slow link is
+//! visibly slow.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::{Flight, ShardCard};
@@ -9,7 +16,7 @@ use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::{positional_list, transient_list};
 
 use super::grid::{grid, grids};
-use super::{Closeup, nodes, roles, shuffle};
+use super::{Closeup, crowd, nodes, roles, shuffle};
 
 /// A shard that the statement has not asked is marked as idle, but only once another has been
 /// asked.
@@ -54,7 +61,7 @@ pub(super) fn column(closeup: Closeup, shard: ReadSignal<ShardCard>) -> AnyView 
                 role="group" aria-label=format!("Shard {id}")
                 data-evidence=move || player.is_highlighted(&Target::Shard(id as u64))>
                 <div class="rows-card-title">
-                    <b>{title}</b>
+                    <b data-pictogram=move || if is_down() { "bolt" } else { "database" }>{title}</b>
                     <span class="closeup-label">{move || shard.read().region.clone()}</span>
                     {nodes::buttons(player, move || shard.read().replicas.clone())}
                 </div>
@@ -62,7 +69,10 @@ pub(super) fn column(closeup: Closeup, shard: ReadSignal<ShardCard>) -> AnyView 
                 {move || placeholder().map(|text| view! { <p class="closeup-label">{text}</p> })}
                 {move || tray(closeup, &shard.read())}
             </div>
-            <div class="rows-link">{move || inbox(closeup, &shard.read())}{flights}</div>
+            <div class="rows-link">
+                {move || crowd::queue(&closeup.visitors.read(), id).or_else(|| inbox(closeup, &shard.read()))}
+                {flights}
+            </div>
         </div>
     }
     .into_any()
@@ -122,18 +132,14 @@ fn message(closeup: Closeup, shard: usize, flight: ReadSignal<Flight>) -> AnyVie
     let description = format!("Message {direction} shard {shard}: {label}");
     let caption = move || {
         let flight = flight.read();
-        if flight.payload.is_empty() {
-            format!("{arrow} {}", flight.label)
-        } else {
-            arrow.to_owned()
-        }
+        flight.payload.is_empty().then(|| format!(" {}", flight.label))
     };
     view! {
         <div class="rows-flight" style=("--distance", distance_from_shard)
             data-evidence=move || closeup.highlights_on("messages", shard)>
             <button type="button" aria-label=description
                 on:click=move |_| player.toggle_selection(SelectedItem::Message(send_seq), false)>
-                {caption}
+                <span class="rows-arrow">{arrow}</span>{caption}
             </button>
             {move || grids(closeup, &flight.read().payload)}
         </div>

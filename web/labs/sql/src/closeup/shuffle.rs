@@ -27,6 +27,7 @@ struct Transfer {
     row: GridRow,
 }
 
+/// Whether the origin of every row in the message is known. Other messages stay on their link.
 pub(super) fn is_drawn_as_arcs(flight: &Flight) -> bool {
     let row_count: usize = flight.payload.iter().map(|grid| grid.rows.len()).sum();
     row_count > 0 && flight.origins.len() == row_count

@@ -23,7 +23,7 @@ const LINK_SLACK: f64 = 1.8;
 /// A message that carries no rows.
 const MESSAGE_HEIGHT: f64 = 1.4;
 /// The title and padding of a shard's card.
-const CARD_HEIGHT: f64 = 2.6;
+const CARD_HEIGHT: f64 = 3.1;
 const CARD_PADDING: f64 = 2.5;
 const MIN_TABLE_WIDTH: f64 = 10.5;
 const MIN_RESULT_WIDTH: f64 = 8.0;
@@ -42,6 +42,8 @@ pub(super) struct Extent {
     pub(super) link_height: f64,
     /// The width of the cards beside the shards; 0 if there are none.
     pub(super) result_width: f64,
+    /// The height of the result's rows.
+    pub(super) result_height: f64,
     /// In characters.
     pub(super) statement_length: usize,
 }
@@ -55,6 +57,7 @@ struct Room {
     used: Extent,
 }
 
+/// The largest extent that this run has needed so far or, with `looks_ahead`, will ever need.
 pub(super) fn watch(
     player: Player,
     cluster: usize,
@@ -102,11 +105,13 @@ impl Extent {
         let flights = shards().flat_map(|shard| &shard.traffic.flights);
         let copies = flights.map(|flight| height(&flight.payload)).chain(replies);
         let statement = model.statement.as_ref();
+        let result = statement.and_then(|current| current.answer.as_ref()?.rows.as_ref());
         Self {
             shards_width: (table_width + CARD_PADDING) * model.shards.len().max(1) as f64,
             shard_height: CARD_HEIGHT + shards().map(contents_height).fold(ROW_HEIGHT, f64::max),
             link_height: LINK_SLACK + COPY_SCALE * copies.fold(MESSAGE_HEIGHT, f64::max),
             result_width: result_width(model),
+            result_height: result.map_or(0.0, |grid| rows_height(grid.rows.len())),
             statement_length: statement
                 .map_or(0, |current| current.client.len() + current.text.len()),
         }
@@ -118,6 +123,7 @@ impl Extent {
             shard_height: self.shard_height.max(other.shard_height),
             link_height: self.link_height.max(other.link_height),
             result_width: self.result_width.max(other.result_width),
+            result_height: self.result_height.max(other.result_height),
             statement_length: self.statement_length.max(other.statement_length),
         }
     }
@@ -150,6 +156,7 @@ fn rows_height(count: usize) -> f64 {
     if count == 0 { 0.0 } else { LABEL_HEIGHT + ROW_HEIGHT * count as f64 }
 }
 
+/// The height of stacked grids, including their titles and the notes below their rows.
 fn height(grids: &[Grid]) -> f64 {
     let grid_height = |grid: &Grid| {
         let notes = grid.rows.iter().filter(|row| row.state != RowState::Committed).count();
@@ -160,6 +167,7 @@ fn height(grids: &[Grid]) -> f64 {
     grids.iter().map(grid_height).sum()
 }
 
+/// The width of a grid whose columns each fit their longest text.
 fn width(grid: &Grid) -> f64 {
     let characters = |column: usize| {
         let texts =

@@ -1,4 +1,8 @@
 //! The people in a diagram: what each has asked for, and what they were told.
+//!
+//! An anomaly matters because somebody was told something false, so each client is a person whose
+//! speech bubble holds the request and its answer. A transaction counts as one request: while Ann
+//! commits, her bubble still says "Book seat 3".
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::SETUP_CLIENT;
@@ -63,8 +67,16 @@ impl Request<'_> {
         capitalize(self.latest.client.split('-').next().unwrap_or_default())
     }
 
-    /// The card of the client. `waiting` describes a statement that has not ended, and `tag` is a
-    /// remark beside the name.
+    /// The color of the client's rows. A client such as `desk` owns none, and must not borrow the
+    /// color of Dan.
+    pub(super) fn color(&self, scene: Scene<'_>) -> String {
+        let name = self.name();
+        let owns_row = scene.facts.people.contains(&name);
+        if owns_row { name_color(&name) } else { "var(--text-secondary)".to_owned() }
+    }
+
+    /// The client and its bubble. `waiting` describes a statement that has not ended, and `tag` is a
+    /// remark below the answer.
     pub(super) fn card(&self, scene: Scene<'_>, waiting: &str, tag: &str) -> AnyView {
         let (tone, answer) = match &self.latest.ending {
             _ if !scene.has_passed(self.latest.ended_at) => ("waiting", waiting.to_owned()),
@@ -79,16 +91,17 @@ impl Request<'_> {
             Ending::TimedOut => ("fault", "✕ no answer".to_owned()),
         };
         let name = self.name();
-        // A client such as `desk` owns no row, and must not borrow the color of Dan.
-        let owns_row = scene.facts.people.contains(&name);
-        let color = if owns_row { name_color(&name) } else { "var(--text-secondary)".to_owned() };
+        let color = self.color(scene);
         let is_highlighted = scene.highlights(&name.to_lowercase());
         let text = caption(self.captioned).unwrap_or(&self.captioned.text).to_owned();
         view! {
-            <div class="diagram-client" data-evidence=is_highlighted style=("--hue", color)>
-                <b>{name}<small>{tag.to_owned()}</small></b>
-                <span>{text}</span>
-                <strong data-tone=tone>{answer}</strong>
+            <div class="diagram-client" style=("--hue", color)>
+                <b data-pictogram="person">{name}</b>
+                <div class="diagram-bubble" data-evidence=is_highlighted>
+                    <span>{text}</span>
+                    <strong data-tone=tone>{answer}</strong>
+                    <small>{tag.to_owned()}</small>
+                </div>
             </div>
         }
         .into_any()

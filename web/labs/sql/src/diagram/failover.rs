@@ -1,5 +1,9 @@
 //! A primary and its standby, the replication stream between them, and the monitor above them.
 //!
+//! A failover goes wrong where the two copies differ, so the diagram compares them row by row. A
+//! row that only the primary has waits in the stream. After a promotion, that row is lost if the
+//! old primary is down. If both machines run and disagree about a key, its rows are in conflict.
+//!
 //! The simulator keeps a standby as a second table on another shard. The diagram expects the source
 //! on shard 0 and the copy on shard 1, and draws them as one table on two machines. The first column
 //! is the key. The stream holds the primary's committed rows that the standby does not have,
@@ -30,6 +34,7 @@ pub(super) struct Pulse {
 }
 
 impl Pulse {
+    /// Takes the median gap between answers as the interval of the probes, since silences are rare.
     pub(super) fn of(journal: &Journal) -> Self {
         let answers = journal.probe_answers(PRIMARY);
         let mut gaps: Vec<_> = answers.windows(2).map(|pair| pair[1] - pair[0]).collect();
@@ -68,6 +73,7 @@ fn is_synchronous(journal: &Journal) -> bool {
     })
 }
 
+/// The primary or the standby, as it is at the playhead.
 struct Machine {
     shard: usize,
     name: String,
@@ -94,6 +100,7 @@ impl Machine {
         matches!(self.power, PowerState::Down)
     }
 
+    /// This machine's version of the row that has the same key as `cells`.
     fn find(&self, cells: &Cells) -> Option<&GridRow> {
         self.rows.iter().find(|row| row.cells.first() == cells.first())
     }
@@ -120,6 +127,8 @@ pub(super) fn draw(scene: Scene<'_>) -> AnyView {
     .into_any()
 }
 
+/// The card of `own`, whose rows are judged against those of `other`. Every machine that acts as
+/// the primary wears a crown, so split brain shows as two crowns.
 fn machine(scene: Scene<'_>, own: &Machine, other: &Machine) -> AnyView {
     let is_promoted = scene.has_passed(scene.journal.promoted_at);
     let role = match own.shard {
@@ -146,13 +155,15 @@ fn machine(scene: Scene<'_>, own: &Machine, other: &Machine) -> AnyView {
         scene.row(&row.cells, look, note)
     };
     let rows: Vec<_> = own.rows.iter().take(MAX_ROWS).map(row).collect();
+    let pictogram = if own.is_down() { "bolt" } else { "database" };
+    let crown = (role == "Primary").then_some("crown");
     let table = scene.grids(own.shard).first().or(scene.grids(other.shard).first());
     view! {
         <div class="diagram-card failover-machine" data-shard=own.shard.to_string() data-power=power
             data-evidence=highlights_node(scene.player, &own.name)>
             <div class="diagram-title">
-                <b>{own.name.clone()}</b><small>{power}</small>
-                <span class="failover-role" data-role-name=role>{role}</span>
+                <b data-pictogram=pictogram>{own.name.clone()}</b><small>{power}</small>
+                <span class="failover-role" data-role-name=role data-pictogram=crown>{role}</span>
             </div>
             {column_names(table)}
             {rows}
@@ -161,6 +172,8 @@ fn machine(scene: Scene<'_>, own: &Machine, other: &Machine) -> AnyView {
     .into_any()
 }
 
+/// The arrow between the machines, with the rows that await copying. The lag is the age of the
+/// oldest.
 fn stream(scene: Scene<'_>, primary: &Machine, standby: &Machine) -> AnyView {
     let is_stopped = scene.has_passed(scene.journal.promoted_at);
     let is_broken = is_stopped || primary.is_down() || standby.is_down();
@@ -216,13 +229,15 @@ fn monitor(scene: Scene<'_>, primary: &Machine) -> Option<AnyView> {
     let journal = scene.journal;
     let watched_until = journal.promoted_at.unwrap_or(u64::MAX).min(scene.now);
     let pulse = &scene.facts.pulse;
-    let mut answers =
-        pulse.answers[..pulse.answers.partition_point(|at| *at <= watched_until)].to_vec();
+    let answer_count = pulse.answers.partition_point(|at| *at <= watched_until);
+    let mut answers = pulse.answers[..answer_count].to_vec();
     let start = answers.first().copied().unwrap_or_default();
     let place = |moment| percent(moment, start, journal.end);
     let stride = pulse.answers.len().div_ceil(MAX_TICKS).max(1);
     let ticks: Vec<_> =
         answers.iter().step_by(stride).map(|at| view! { <i style:left=place(*at)></i> }).collect();
+    // A silence that still lasts has no closing answer, so it is measured up to the end of the
+    // watch.
     answers.push(watched_until);
     let gaps = answers.windows(2).filter(|pair| pair[1] - pair[0] >= pulse.min_silence);
     let silence = |pair: &[u64]| {
@@ -236,7 +251,7 @@ fn monitor(scene: Scene<'_>, primary: &Machine) -> Option<AnyView> {
     let legend = format!("Each tick is an answer from {}. Timeout: {timeout}", primary.name);
     let view = view! {
         <div class="diagram-card failover-monitor" data-evidence=scene.highlights("monitor")>
-            <div class="diagram-title"><b>"Monitor"</b><small>{legend}</small></div>
+            <div class="diagram-title"><b data-pictogram="clock">"Monitor"</b><small>{legend}</small></div>
             <div class="failover-pulse">{ticks}{silences}{promotion}</div>
         </div>
     };

@@ -1,5 +1,9 @@
 //! An index that is being built: its states, and each row of the table beside its entries.
 //!
+//! Writers learn of a new index at different times, and one that acts on an old state can corrupt
+//! it. The diagram therefore shows both the job's present state and the state that each client
+//! sees.
+//!
 //! Shards do not matter here, so their rows are merged. Rows and entries are matched by the name that
 //! both contain, which makes a missing or an orphaned entry a visible gap in a line.
 
@@ -35,11 +39,17 @@ static STAGES: [Stage; 5] = [
 ];
 
 impl Stage {
-    /// `None` if the run skips the stage.
+    /// `None` if the run skips the stage. If it builds no index, every stage stays in the future.
     fn start(&self, journal: &Journal) -> Option<u64> {
-        self.phase.map_or(Some(0), |phase| journal.phase_start(phase))
+        let Some(phase) = self.phase else { return Some(0) };
+        // Other jobs, such as the creation of the table, also end in the phase `succeeded`.
+        let builds_index = ["delete-only", "write-only", "backfill"]
+            .iter()
+            .any(|own| journal.phase_start(own).is_some());
+        if builds_index { journal.phase_start(phase) } else { Some(u64::MAX) }
     }
 
+    /// The latest stage that has begun by `moment`.
     fn at(journal: &Journal, moment: u64) -> &'static Self {
         let has_begun = |stage: &&Self| stage.start(journal).is_some_and(|start| start <= moment);
         STAGES.iter().rfind(has_begun).unwrap_or(&STAGES[0])
@@ -66,11 +76,12 @@ pub(super) fn draw(scene: Scene<'_>) -> AnyView {
     let cards: Vec<_> = clients::requests(scene, 2).iter().map(|own| client(scene, own)).collect();
     let heading = |position: usize, kind: &str| {
         let grid = scene.grids(0).get(position);
+        let pictogram = if position == INDEX { "key" } else { "database" };
         view! {
             <div class="diagram-card indexing-side" data-exists=grid.is_some()
                 data-evidence=scene.highlights(&kind.to_lowercase())>
                 <div class="diagram-title">
-                    <b>{kind.to_owned()}</b>
+                    <b data-pictogram=pictogram>{kind.to_owned()}</b>
                     <small>{grid.map_or_else(|| "none yet".to_owned(), |grid| grid.title.clone())}</small>
                 </div>
                 {column_names(grid)}
@@ -90,15 +101,19 @@ pub(super) fn draw(scene: Scene<'_>) -> AnyView {
     .into_any()
 }
 
+/// The rows of the table or the entries of the index, from all shards.
 fn rows(stored: &CloseupView, position: usize) -> impl Iterator<Item = &GridRow> {
     let shards = 0..stored.shards.len();
     shards.filter_map(move |shard| grids(stored, shard).get(position)).flat_map(|grid| &grid.rows)
 }
 
+/// The person whom a row or an entry names.
 fn owner(cells: &[String]) -> Option<&str> {
     cells.iter().map(String::as_str).find(|cell| is_name(cell))
 }
 
+/// The track of states. A state that the run skips is left out, which shows what a careless job
+/// omits.
 fn stages(scene: Scene<'_>) -> AnyView {
     let current = Stage::at(scene.journal, scene.now).title;
     let is_blocked = scene.stored.job.as_ref().is_some_and(|job| job.waits_for.is_some());
@@ -131,8 +146,10 @@ fn client(scene: Scene<'_>, request: &clients::Request<'_>) -> AnyView {
 fn line(scene: Scene<'_>, name: &str) -> AnyView {
     let is_own = |row: &&GridRow| owner(&row.cells) == Some(name);
     let row = rows(scene.stored, TABLE).find(is_own);
-    let is_public = scene.has_passed(scene.journal.phase_start("succeeded"));
+    let is_public = Stage::at(scene.journal, scene.now).phase == Some("succeeded");
     let draw_entry = |entry: &GridRow| {
+        // While a transaction is changing the row, a mismatch does not yet make the entry an
+        // orphan.
         let is_settled = row.is_none_or(|row| row.state == RowState::Committed);
         let is_matched =
             row.is_some_and(|row| entry.cells.iter().all(|cell| row.cells.contains(cell)));

@@ -7,6 +7,11 @@
 //! A diagram makes assumptions, such as that every row is visible. If the run breaks one, the diagram
 //! would mislead, so the close-up is drawn after all.
 //!
+//! A diagram has two sources. The [`CloseupView`] holds the rows that are stored at the playhead.
+//! The [`Journal`] lists the statements and shard calls of the whole run, including future ones, so
+//! a diagram can reserve a row's place and interpolate a message's position. All times are in
+//! microseconds.
+//!
 //! A diagram is a pure function of a [`Scene`], and nests no reactive closure.
 //! `docs/course/diagrams.md` describes the diagrams for authors.
 
@@ -29,6 +34,7 @@ use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
 use crate::closeup::grid::hue;
 
+/// The subject of a diagram. Each has a module with a `fits` and a `draw` function.
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Mechanism {
     Failover,
@@ -101,6 +107,7 @@ struct Scene<'s> {
 }
 
 impl<'s> Scene<'s> {
+    /// Whether the playhead has reached `moment`. `None` stands for something that never happens.
     fn has_passed(self, moment: Option<u64>) -> bool {
         moment.is_some_and(|moment| moment <= self.now)
     }
@@ -160,6 +167,7 @@ pub(crate) fn picture(player: Player, cluster: usize) -> AnyView {
     choose.into_any()
 }
 
+/// Switches between the diagram and the close-up, since a run may outgrow its diagram halfway.
 fn diagram_if_it_fits(player: Player, cluster: usize, mechanism: Mechanism) -> AnyView {
     let journal = player.watch_whole_run(move |session| Journal::of(session, cluster));
     let sample = player.watch_sampled(move |session| {
@@ -233,6 +241,7 @@ fn name_color(name: &str) -> String {
     hue(person_color(name).or(Some(usize::from(initial.saturating_sub(b'a')))))
 }
 
+/// The color of the first person whom a row names, so that a row and its copies look alike.
 fn row_color(cells: &[String]) -> String {
     let name = cells.iter().find(|cell| is_name(cell));
     name.map_or_else(|| hue(None), |name| name_color(name))

@@ -1,5 +1,9 @@
 //! Two regions with an ocean between them, each with its shard above its gateway and its client.
 //!
+//! Latency and data residency both depend on what crosses the ocean. The diagram is therefore a
+//! map, on which the latest statement's messages travel as envelopes, together with the rows that
+//! they return. Bars below the map compare how long the clients waited.
+//!
 //! Shard 0 is on the left and shard 1 on the right. A client such as `ann-eu` uses the gateway of
 //! the region that its suffix names. Under a `residency` rule, a row that names one region and is
 //! stored in the other is marked.
@@ -33,7 +37,9 @@ pub(super) fn draw(scene: Scene<'_>, latency: Option<u64>) -> AnyView {
     let has_index = scene.journal.has_index || scene.grids(0).len() > 1;
     view! {
         <div class="diagram world" data-indexed=has_index>
-            <div class="world-ocean" data-evidence=scene.highlights("ocean")><b>{distance}</b></div>
+            <div class="world-ocean">
+                <div data-evidence=scene.highlights("ocean")><i>"Ocean"</i><b>{distance}</b></div>
+            </div>
             {lands}
             {current.map(|request| routes(scene, request))}
             {(!scene.hides("waits")).then(|| waits(scene, &requests))}
@@ -46,6 +52,7 @@ fn region(scene: Scene<'_>, side: usize) -> &str {
     scene.stored.shards.get(side).and_then(|card| card.region.as_deref()).unwrap_or_default()
 }
 
+/// The side on which a client stands. A name without a region's suffix is on the left.
 fn side_of(scene: Scene<'_>, request: &Request<'_>) -> usize {
     usize::from(request.latest.client.ends_with(&format!("-{}", region(scene, 1))))
 }
@@ -56,6 +63,7 @@ fn is_abroad(scene: Scene<'_>, cells: &[String], side: usize) -> bool {
     scene.journal.has_residency_rule && cells.iter().any(|cell| cell.ends_with(&address_suffix))
 }
 
+/// One region, with its shard, its gateway, and the current client if that client is here.
 fn land(scene: Scene<'_>, side: usize, current: Option<&Request<'_>>) -> AnyView {
     let title = match region(scene, side) {
         "us" => "America",
@@ -73,10 +81,12 @@ fn land(scene: Scene<'_>, side: usize, current: Option<&Request<'_>>) -> AnyView
     let table = |(position, grid): (usize, &Grid)| {
         let is_index = position > 0;
         let omitted = (grid.omitted_rows > 0).then(|| format!(", + {} more", grid.omitted_rows));
-        let kind = if is_index { "Index" } else { "Table" };
+        let (kind, pictogram) = if is_index { ("Index", "key") } else { ("Table", "database") };
         view! {
             <div class="world-table" data-evidence=scene.highlights(&kind.to_lowercase())>
-                <div class="diagram-title"><b>{kind}</b><small>{grid.title.clone()}{omitted}</small></div>
+                <div class="diagram-title">
+                    <b data-pictogram=pictogram>{kind}</b><small>{grid.title.clone()}{omitted}</small>
+                </div>
                 {column_names(Some(grid))}
                 {grid.rows.iter().map(&row).collect::<Vec<_>>()}
             </div>
@@ -85,10 +95,10 @@ fn land(scene: Scene<'_>, side: usize, current: Option<&Request<'_>>) -> AnyView
     let tables: Vec<_> = scene.grids(side).iter().enumerate().take(2).map(table).collect();
     let caller = current.filter(|request| side_of(scene, request) == side);
     view! {
-        <div class="world-land" data-side=side.to_string() data-evidence=scene.highlights(&title.to_lowercase())>
-            <h4>{title.to_owned()}<small>{format!("shard {side}")}</small></h4>
-            <div class="diagram-card world-shard">{tables}</div>
-            <div class="world-gateway">"Gateway"</div>
+        <div class="world-land" data-side=side.to_string()>
+            <h4>{title.to_owned()}</h4>
+            <div class="diagram-card world-shard" data-evidence=scene.highlights(&title.to_lowercase())>{tables}</div>
+            <div class="world-gateway" data-pictogram="router">"Gateway"</div>
             <div class="world-caller">{caller.map(|request| request.card(scene, "waiting…", ""))}</div>
         </div>
     }
@@ -102,9 +112,11 @@ fn routes(scene: Scene<'_>, request: &Request<'_>) -> AnyView {
     let calls: Vec<_> = calls.filter(|call| call.sent_at <= scene.now).collect();
     let route = |side: usize| {
         let latest = calls.iter().rfind(|call| call.shard == side)?;
-        let line = format!("M{} 100 L{} 0", 100 * home, 100 * side);
-        let packet = in_flight(scene, latest).map(|(rows, height)| {
-            let across = home as f64 + (side as f64 - home as f64) * height;
+        let line = format!("M{0} 100C{0} 0 {1} 100 {1} 0", 100 * home, 100 * side);
+        let packet = in_flight(scene, latest).map(|(rows, progress)| {
+            let (start, end) = (home as f64, side as f64);
+            let across = cubic_bezier([start, start, end, end], progress);
+            let height = cubic_bezier([0.0, 1.0, 0.0, 1.0], progress);
             let look = |cells: &Cells| {
                 let is_leaking = side != home && SIDES.iter().any(|side| is_abroad(scene, cells, *side));
                 if is_leaking { "fault" } else { "flying" }
@@ -114,7 +126,7 @@ fn routes(scene: Scene<'_>, request: &Request<'_>) -> AnyView {
             let rows: Vec<_> = rows.iter().map(|cells| scene.row(cells, look(cells), "")).collect();
             view! {
                 <div class="world-packet" style=("--across", format!("{across:.3}")) style=("--up", format!("{height:.3}"))>
-                    <small>{label}</small>{rows}
+                    <small data-pictogram="envelope">{label}</small>{rows}
                 </div>
             }
         });
@@ -127,6 +139,18 @@ fn routes(scene: Scene<'_>, request: &Request<'_>) -> AnyView {
     };
     let routes: Vec<_> = SIDES.into_iter().filter_map(route).collect();
     view! { <div class="world-routes">{routes}</div> }.into_any()
+}
+
+/// One coordinate of the point that lies at `progress` on an SVG `C` curve with these control points.
+fn cubic_bezier(controls: [f64; 4], progress: f64) -> f64 {
+    let rest = 1.0 - progress;
+    let weights = [
+        rest.powi(3),
+        3.0 * rest.powi(2) * progress,
+        3.0 * rest * progress.powi(2),
+        progress.powi(3),
+    ];
+    controls.into_iter().zip(weights).map(|(control, weight)| control * weight).sum()
 }
 
 /// The rows of a reply in flight, and the message's position from 0 at the gateway to 1 at the shard.
@@ -146,7 +170,7 @@ fn waits(scene: Scene<'_>, requests: &[Request<'_>]) -> AnyView {
     let full = requests.iter().map(waited).fold(FULL_BAR_MICROS, u64::max);
     let bar = |request: &Request<'_>| {
         view! {
-            <div>
+            <div style=("--hue", request.color(scene))>
                 <span>{request.name()}</span>
                 <span><i style:width=percent(waited(request), 0, full)></i><b>{millis(waited(request))}</b></span>
             </div>

@@ -1,5 +1,9 @@
 //! A resharding, with each shard's rows under the old key on the left and the new key on the right.
 //!
+//! A row that moves exists twice until the cut-over, and a write is lost if it reaches only the
+//! original. Drawing both layouts side by side shows when a copy is out of date. The journal
+//! already knows where each row will go, so every place is reserved from the start.
+//!
 //! An arrow leads from each original to its copy. The phases are above, the change feed and the
 //! checksums are below, and the write barrier stands between the clients and the originals. The
 //! diagram expects one table whose first column identifies a row, filled by the set-up client.
@@ -32,10 +36,12 @@ impl Route {
         self.from != self.to
     }
 
+    /// Whether `cells` is a version of this row, which is so if the IDs are equal.
     fn is_row(&self, cells: &[String]) -> bool {
         cells.first() == self.cells.first()
     }
 
+    /// The version of this row that `shard` holds at the playhead.
     fn stored<'s>(&self, scene: Scene<'s>, shard: usize) -> Option<&'s GridRow> {
         scene.grids(shard).first()?.rows.iter().find(|row| self.is_row(&row.cells))
     }
@@ -53,6 +59,8 @@ pub(super) fn fits(journal: &Journal, stored: &CloseupView) -> bool {
         && rows.all(|row| routes.iter().filter(|route| route.is_row(&row.cells)).count() == 1)
 }
 
+/// The route of each row. A row starts where the set-up inserted it, and stays unless a shard
+/// imports it.
 pub(super) fn routes(journal: &Journal) -> Vec<Route> {
     let inserts = journal.exchanges_of(ExchangeKind::Write);
     let mut routes = Vec::new();
@@ -83,6 +91,7 @@ struct Slots<'r> {
 }
 
 impl<'r> Slots<'r> {
+    /// Makes each shard tall enough for its rows under either key.
     fn new(routes: &'r [Route], shard_count: usize) -> Self {
         let mut tops = vec![0.0];
         for shard in 0..shard_count {
@@ -97,6 +106,8 @@ impl<'r> Slots<'r> {
         self.tops[self.tops.len() - 1].max(1.0) - SHARD_GAP
     }
 
+    /// The slot of the route at `position`. `shard_of` chooses between the old layout and the new
+    /// one.
     fn of(&self, position: usize, shard_of: fn(&Route) -> usize) -> f64 {
         let shard = shard_of(&self.routes[position]);
         let above = self.routes[..position].iter().filter(|other| shard_of(other) == shard);
@@ -113,7 +124,7 @@ pub(super) fn draw(scene: Scene<'_>) -> AnyView {
         view! {
             <div class="reshard-shard" style=("--slot", tops[0].to_string())
                 style=("--span", (tops[1] - tops[0] - SHARD_GAP).to_string())>
-                <b>{format!("Shard {shard}")}</b>
+                <b data-pictogram="database">{format!("Shard {shard}")}</b>
             </div>
         }
     };
@@ -261,7 +272,8 @@ fn gate(scene: Scene<'_>) -> AnyView {
     let cards: Vec<_> = clients::requests(scene, 2).iter().map(card).collect();
     view! {
         <div class="reshard-clients">{cards}</div>
-        <div class="reshard-barrier" data-closed=is_closed data-evidence=is_closed && scene.highlights("barrier")>
+        <div class="reshard-barrier" data-pictogram="lock" data-closed=is_closed
+            data-evidence=is_closed && scene.highlights("barrier")>
             <b>"write barrier"</b>
         </div>
     }
@@ -280,13 +292,18 @@ fn feed(scene: Scene<'_>, routes: &[Route]) -> Option<AnyView> {
             let row = route.stored(scene, shard);
             row.is_some_and(|row| row.cells == cells && row.state != RowState::UncommittedWrite)
         };
-        let (look, note) = match (has_switched, is_outdated(scene, route)) {
-            _ if cells == route.cells => return None,
-            (false, _) if !is_stored_on(route.from) => return None,
-            _ if !route.moves() => ("plain", "needs no copy"),
-            (true, true) => ("fault", "never replayed"),
-            (false, _) if !is_stored_on(route.to) => ("pending", "to replay"),
-            _ => ("plain", "✓ replayed"),
+        let has_changed = cells != route.cells && (has_switched || is_stored_on(route.from));
+        if !has_changed {
+            return None;
+        }
+        let (look, note) = if !route.moves() {
+            ("plain", "needs no copy")
+        } else if has_switched && is_outdated(scene, route) {
+            ("fault", "never replayed")
+        } else if !has_switched && !is_stored_on(route.to) {
+            ("pending", "to replay")
+        } else {
+            ("plain", "✓ replayed")
         };
         Some(scene.row(&cells, look, note))
     };

@@ -1,4 +1,8 @@
 //! The things that a machine of the load picture holds: tokens, cache entries, rows or connections.
+//!
+//! Each is drawn as objects that can be counted, so that the reader sees a bucket drain or a
+//! working set outgrow the memory. The objects are empty `<i>` elements, which `learn-load.css`
+//! shapes. They are hidden from screen readers, and a caption gives their number.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::load::{Bucket, Contents, Expiry, RowResidence, Tile};
@@ -31,6 +35,7 @@ pub(super) fn draw(player: Player, contents: &Contents) -> AnyView {
     }
 }
 
+/// A token bucket, with its refill rate above it. Empty places are drawn too, to show its capacity.
 pub(super) fn bucket(player: Player, bucket: &Bucket) -> AnyView {
     let places = bucket.capacity.min(MAX_TOKEN_DOTS);
     let filled = bucket.tokens * places / bucket.capacity.max(1);
@@ -49,6 +54,7 @@ pub(super) fn bucket(player: Player, bucket: &Bucket) -> AnyView {
     .into_any()
 }
 
+/// A cache's entries. An empty cache gets a placeholder, so that its card keeps its size.
 fn cache(player: Player, entries: &[Tile], is_leased: bool) -> AnyView {
     if !entries.is_empty() {
         return Vec::from_iter(entries.iter().map(|entry| tile(player, entry))).into_any();
@@ -60,6 +66,8 @@ fn cache(player: Player, entries: &[Tile], is_leased: bool) -> AnyView {
     .into_any()
 }
 
+/// A stored row or a cache entry. Only an entry expires, and a shrinking bar shows its time to
+/// live.
 fn tile(player: Player, tile: &Tile) -> AnyView {
     let is_highlighted = if tile.expiry.is_some() {
         highlights_part(player, "cache")
@@ -100,15 +108,15 @@ fn memory(player: Player, rows: &[RowResidence]) -> AnyView {
     view! {
         <div class="load-memory">
             <figure data-evidence=highlights_part(player, "memory")>
-                <figcaption><b>"Memory"</b>{memory_rows}</figcaption>
+                <figcaption><b data-pictogram="memory">"Memory"</b>{memory_rows}</figcaption>
                 <div aria-hidden="true">{memory_cells}</div>
             </figure>
             <figure data-evidence=highlights_part(player, "disk")>
-                <figcaption><b>"Disk"</b>{disk_rows}</figcaption>
+                <figcaption><b data-pictogram="disk">"Disk"</b>{disk_rows}</figcaption>
                 <div aria-hidden="true">{disk_cells}</div>
             </figure>
             <p>
-                "Working set (last 100 rows read): "<i data-state="resident"></i>" in memory "
+                "Recently read: "<i data-state="resident"></i>" in memory "
                 {has_absent.then(|| view! { <i data-state="absent"></i>" only on disk" })}
             </p>
         </div>
@@ -116,6 +124,7 @@ fn memory(player: Player, rows: &[RowResidence]) -> AnyView {
     .into_any()
 }
 
+/// One group of plugs for each gateway's pool. A plug is filled while its connection is in use.
 fn connections(player: Player, pools: &[Vec<bool>], total: usize) -> AnyView {
     let pool = |connections: &Vec<bool>| {
         let plugs = Vec::from_iter(

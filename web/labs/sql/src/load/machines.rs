@@ -1,20 +1,32 @@
-//! The machines of the load picture, each with a pipe, a gauge, contents, bars and a queue.
+//! The machines of the load picture, and the requests that flow to them and queue in front of them.
+//!
+//! Overload is easier to see as a pile than as a number. The clients stand at the top, and a stream
+//! runs down to each machine, as wide and as densely dotted as its rate. Requests that the machine
+//! has yet to serve pile up at the end of its stream, one dot each. A ring around the machine's
+//! pictogram shows its utilization.
+//!
+//! The machines of a tier have columns of equal width, so a stream's curve follows from the
+//! column's position and nothing has to be measured in the browser.
 
 use super::contents;
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::load::{Bar, Contents, LoadView, Machine, Queue};
+use shardlab_lab_sql::inspect::load::{Bar, Contents, LoadView, Machine, MachineKind, Queue};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::{Player, Target};
 
 const MAX_QUEUE_DOTS: u64 = 200;
-/// A half circle. It is drawn with a `pathLength` of 100, so a dash of length n fills n percent.
-const GAUGE_ARC: &str = "M10 55a45 45 0 0 1 90 0";
+/// The possible distances between the dots of a stream, in pixels. Each divides the distance that the
+/// dots travel in one cycle of the `load-flow` animation, so that the cycle repeats without a jump.
+const DOT_SPACINGS: [u64; 6] = [12, 16, 24, 32, 48, 96];
 
 pub(super) fn draw(player: Player, load: &LoadView, unanswered: Option<u64>) -> AnyView {
     let full_rate = load.full_rate;
     let tier = |machines: &Vec<Machine>| {
-        let cards = Vec::from_iter(machines.iter().map(|machine| card(player, machine, full_rate)));
-        view! { <div class="load-tier" style=("--count", machines.len().to_string())>{cards}</div> }
+        let draw_column = |(position, machine): (usize, &Machine)| {
+            column(player, machine, &stream_path(position, machines.len()), full_rate)
+        };
+        let columns = Vec::from_iter(machines.iter().enumerate().map(draw_column));
+        view! { <div class="load-tier" style=("--count", machines.len().to_string())>{columns}</div> }
     };
     let tiers = Vec::from_iter(load.tiers.iter().map(tier));
     // A request that waits for a connection is in no machine's queue, so the clients count it.
@@ -35,7 +47,7 @@ fn clients(player: Player, load: &LoadView, unanswered: Option<u64>) -> AnyView 
     });
     view! {
         <div class="load-clients" data-evidence=highlights_part(player, "clients")>
-            <b>"Clients"</b>
+            <b data-pictogram="people">"Clients"</b>
             {load.retry_budget.as_ref().map(|budget| contents::bucket(player, budget))}
             {attempts}
             {unanswered.map(|count| view! { <p class="load-backlog"><b>{count}</b>" unanswered"</p> })}
@@ -44,12 +56,15 @@ fn clients(player: Player, load: &LoadView, unanswered: Option<u64>) -> AnyView 
     .into_any()
 }
 
+/// The parts of a rate. All bars share one scale, so that those of different machines can be
+/// compared.
 fn bars(player: Player, bars: &[Bar], full_rate: u64) -> AnyView {
     let bar = |bar: &Bar| {
         let is_highlighted = player.is_highlighted(&Target::Row(bar.label.clone()));
         let share = contents::share(bar.per_second, full_rate);
         view! {
-            <li data-label=bar.label.clone() style=("--share", share) data-evidence=is_highlighted>
+            <li class="hued" data-label=bar.label.clone() style=("--share", share)
+                data-evidence=is_highlighted>
                 <span>{bar.label.clone()}</span><b>{format!("{}/s", bar.per_second)}</b>
             </li>
         }
@@ -58,65 +73,125 @@ fn bars(player: Player, bars: &[Bar], full_rate: u64) -> AnyView {
     view! { <ul class="load-bars">{items}</ul> }.into_any()
 }
 
-fn card(player: Player, machine: &Machine, full_rate: u64) -> AnyView {
+/// The SVG path from the middle of a tier to one of its columns, in percent of that column.
+fn stream_path(position: usize, column_count: usize) -> String {
+    let source = 50.0 * column_count as f64 - 100.0 * position as f64;
+    format!("M{source} 0C{source} 26 50 6 50 36V100")
+}
+
+/// The distance between the dots of a stream, which doubles when the rate halves.
+fn dot_spacing(rate: u64, full_rate: u64) -> u64 {
+    let exact = DOT_SPACINGS[0] * full_rate / rate.max(1);
+    DOT_SPACINGS.into_iter().min_by_key(|spacing| spacing.abs_diff(exact)).unwrap_or(exact)
+}
+
+/// A machine's card, below its stream and its queue.
+fn column(player: Player, machine: &Machine, path: &str, full_rate: u64) -> AnyView {
     let rate = machine.requests_per_second;
     let batch = machine.writes_per_request.filter(|_| rate > 0);
-    let shows_headroom = highlights_part(player, "headroom");
     let is_highlighted = player.is_highlighted(&Target::Node(machine.name.clone()));
+    let pile = machine.queue.as_ref().map(|waiting| queue(player, waiting));
+    // A write buffer has already accepted its writes, so they are inside it and share its fate.
+    let (in_front, inside) =
+        if machine.kind == MachineKind::WriteBuffer { (None, pile) } else { (pile, None) };
     view! {
         <div class="load-machine">
-            <p class="load-pipe" class:idle={rate == 0} style=("--share", contents::share(rate, full_rate))>
-                <i></i>
+            <div class="load-pipe" class:idle={rate == 0} style=("--share", contents::share(rate, full_rate))>
+                <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+                    <path d=path.to_owned()></path>
+                    <path d=path.to_owned() stroke-dasharray=format!("0 {}", dot_spacing(rate, full_rate))></path>
+                </svg>
                 <b>
                     {format!("{rate}/s")}
                     {batch.map(|writes| view! { <small>{format!(" of +{writes} each")}</small> })}
                 </b>
-            </p>
+                {in_front}
+            </div>
             <div class="load-card" class:faulty=machine.fault.is_some() data-evidence=is_highlighted>
-                <p class="load-name">
-                    <b>{machine.name.clone()}</b><span>{machine.role.clone()}</span>
-                    {machine.fault.clone().map(|fault| view! { <em>{fault}</em> })}
-                </p>
+                {heading(player, machine)}
                 {machine.contents.as_ref().map(|held| contents::draw(player, held))}
-                {machine.busy_percent.map(|percent| gauge(percent, shows_headroom))}
                 {bars(player, &machine.bars, full_rate)}
-                {machine.queue.as_ref().map(|waiting| queue(player, waiting))}
+                {inside}
             </div>
         </div>
     }
     .into_any()
 }
 
-fn gauge(percent: u32, shows_headroom: bool) -> AnyView {
+/// A machine's pictogram within its gauge, beside its name, its utilization and any fault.
+fn heading(player: Player, machine: &Machine) -> AnyView {
+    let pictogram = match machine.kind {
+        MachineKind::Gateway => "router",
+        MachineKind::WriteBuffer => "server",
+        MachineKind::Cache => "memory",
+        MachineKind::Storage => "database",
+    };
     // Queueing delay grows steeply with utilization, so the warning comes well before 100 %.
-    let tone = match percent {
+    let tone = machine.busy_percent.map(|percent| match percent {
         90.. => "fault",
         75.. => "waiting",
         _ => "good",
-    };
+    });
+    let shows_headroom = highlights_part(player, "headroom");
+    let busy = |percent: u32| view! { <span class="load-busy"><b>{format!("{percent}%")}</b>" busy"</span> };
     view! {
-        <div class="load-gauge" data-tone=tone>
-            <svg viewBox="0 0 110 62" aria-hidden="true">
-                <path d=GAUGE_ARC></path>
-                <path d=GAUGE_ARC pathLength="100" stroke-dasharray=format!("{percent} 200")></path>
-                {shows_headroom.then(|| view! { <path class="headroom" d=GAUGE_ARC pathLength="100"></path> })}
-            </svg>
-            <p><b>{format!("{percent}%")}</b>" busy"</p>
+        <div class="load-heading" data-load=tone>
+            <div class="load-emblem" data-pictogram=pictogram>
+                {machine.busy_percent.map(|percent| gauge(percent, shows_headroom))}
+            </div>
+            <p class="load-name">
+                <span><b>{machine.name.clone()}</b>" "<span>{machine.role.clone()}</span></span>
+                {machine.busy_percent.map(busy)}
+                {machine.fault.clone().map(|fault| view! { <em data-pictogram="bolt">{fault}</em> })}
+            </p>
         </div>
     }
     .into_any()
 }
 
+/// A ring with a `pathLength` of 100, so that a dash of length n fills n percent of it.
+fn gauge(percent: u32, shows_headroom: bool) -> AnyView {
+    view! {
+        <svg class="load-gauge" viewBox="-50 -50 100 100" aria-hidden="true">
+            <circle r="44"></circle>
+            <circle r="44" pathLength="100" stroke-dasharray=format!("{percent} 200")></circle>
+            {shows_headroom.then(|| view! { <circle class="headroom" r="44" pathLength="100"></circle> })}
+        </svg>
+    }
+    .into_any()
+}
+
+/// A dot for each request that waits, and a cross for each lost write. The style sheet widens the pile
+/// by `--length` when it has no room to grow taller.
 fn queue(player: Player, queue: &Queue) -> AnyView {
     let dots = |count: u64, is_lost: bool| {
         Vec::from_iter((0..count.min(MAX_QUEUE_DOTS)).map(|_| view! { <i class:lost=is_lost></i> }))
     };
     let lost = (queue.lost > 0).then(|| view! { <em>", "<b>{queue.lost}</b>" lost"</em> });
     view! {
-        <div class="load-queue" class:empty={queue.length == 0} data-evidence=highlights_part(player, "queue")>
+        <div class="load-queue hued" class:empty={queue.length + queue.lost == 0}
+            style=("--length", queue.length.min(MAX_QUEUE_DOTS).to_string())
+            data-evidence=highlights_part(player, "queue")>
             <p><b>{queue.length}</b>" "{queue.label}{lost}</p>
             <div aria-hidden="true">{dots(queue.lost, true)}{dots(queue.length, false)}</div>
         </div>
     }
     .into_any()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn streams_start_in_the_middle_of_their_tier() {
+        assert!(stream_path(0, 1).starts_with("M50 0"));
+        assert!(stream_path(0, 3).starts_with("M150 0"));
+        assert!(stream_path(2, 3).starts_with("M-50 0"));
+    }
+
+    #[test]
+    fn a_lower_rate_has_sparser_dots() {
+        assert_eq!([60, 30, 15, 0].map(|rate| dot_spacing(rate, 60)), [12, 24, 48, 96]);
+    }
 }

@@ -37,7 +37,7 @@ pub(crate) fn picture(player: Player, cluster: usize) -> AnyView {
         move || history.get().iter().map(|chart| charts::draw(player, chart)).collect::<Vec<_>>();
     view! {
         <div class="load-picture" data-role="load">
-            <div class="load-cluster" class:load-sequence=move || hides_rates.get()>
+            <div class="load-cluster hued" class:load-sequence=move || hides_rates.get()>
                 {move || machines::draw(player, &load.get(), unanswered.get())}
                 {draw_messages}
             </div>

@@ -12,6 +12,7 @@ use shardlab_ui::player::Player;
 
 use super::entry_chip;
 
+/// Draws the tree below `root`, or a notice if a crash has left no page.
 pub(super) fn tree(
     player: Player,
     root: Option<&TreePage>,
@@ -21,7 +22,7 @@ pub(super) fn tree(
     // Without a checkpoint, recovery starts from an empty root that was never on disk.
     let root = root.filter(|root| is_up || !root.entries.is_empty() || !root.children.is_empty());
     let Some(root) = root else {
-        return view! { <div class="disk-tree"><p class="disk-void">"No pages are left."</p></div> }
+        return view! { <div class="disk-tree"><p class="disk-void" data-pictogram="bolt">"No pages are left."</p></div> }
             .into_any();
     };
     let drawing = TreeDrawing { player, closeup, root_id: root.id, is_up };
@@ -50,9 +51,10 @@ impl TreeDrawing<'_> {
     fn has_overwritten_row(&self, page: &TreePage) -> bool {
         let write = self.closeup.operation.as_ref().filter(|operation| operation.is_write);
         write.is_some_and(|write| {
-            let logged = self.closeup.log.iter().rev().filter(|entry| entry.key == write.key);
-            page.entries.iter().any(|entry| entry.key == write.key)
-                && logged.take_while(|entry| !entry.is_tombstone).count() > 1
+            let is_on_page = page.entries.iter().any(|entry| entry.key == write.key);
+            let newest_first = self.closeup.log.iter().rev().filter(|entry| entry.key == write.key);
+            let writes_since_delete = newest_first.take_while(|entry| !entry.is_tombstone).count();
+            is_on_page && writes_since_delete > 1
         })
     }
 
@@ -74,16 +76,21 @@ impl TreeDrawing<'_> {
         };
         let name = format!("page {}", page.id);
         let is_root = page.id == self.root_id;
-        let role = match (is_root, page.children.is_empty()) {
-            (true, false) => "root",
-            (false, true) => "leaf",
-            _ => "page",
+        let is_leaf = page.children.is_empty();
+        // A tree of one page is shown before a lesson has introduced roots and leaves.
+        let role = if is_root && !is_leaf {
+            "root"
+        } else if is_leaf && !is_root {
+            "leaf"
+        } else {
+            "page"
         };
+        let medium = if state == "dirty" { "memory" } else { "disk" };
         let parts = [
             Some(name.as_str()),
             Some(state),
             is_root.then_some("root"),
-            page.children.is_empty().then_some("leaves"),
+            is_leaf.then_some("leaves"),
             page.is_new.then_some("split"),
             self.is_on_path(page).then_some("path"),
         ];
@@ -101,10 +108,10 @@ impl TreeDrawing<'_> {
             self.has_overwritten_row(page).then_some("row overwritten")
         };
         view! {
-            <div class="disk-page" class:disk-leaf=page.children.is_empty() data-state=state data-evidence=mark>
+            <div class="disk-page" class:disk-leaf=is_leaf data-state=state data-evidence=mark>
                 <span class="closeup-label">{role}</span>
                 <div>{entries.collect_view()}{links.collect_view()}</div>
-                <small>{state}</small>
+                <small data-pictogram=medium>{state}</small>
                 {tag.map(|tag| view! { <small class="disk-new">{tag}</small> })}
             </div>
         }

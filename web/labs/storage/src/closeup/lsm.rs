@@ -11,6 +11,7 @@ use shardlab_ui::player::Player;
 
 use super::entry_chip;
 
+/// Draws `runs`, which are ordered newest first, on one card for memory and one for the disk.
 pub(super) fn tree(
     player: Player,
     runs: &[SortedRunView],
@@ -27,6 +28,7 @@ pub(super) fn tree(
     let has_files = on_disk.iter().any(|run| !run.files.is_empty());
     let description =
         if has_files { " sorted files, newest first" } else { " no sorted files yet" };
+    let memory_pictogram = if is_up { "memory" } else { "bolt" };
     let axis = (0..closeup.key_count).map(|key| view! { <small>{key}</small> }).collect_view();
     view! {
         <div class="disk-lsm" class:disk-filtered=has_filters style=("--keys", closeup.key_count.to_string())>
@@ -34,11 +36,11 @@ pub(super) fn tree(
                 <span class="closeup-label">"key"</span><div class="disk-track">{axis}</div>
             </div>
             <div class="closeup-card" class:down=!is_up data-evidence=highlights_part(player, "memory")>
-                <b>"Memory"</b>
+                <p data-pictogram=memory_pictogram><b>"Memory"</b></p>
                 {rows(in_memory)}
             </div>
             <div class="closeup-card disk-files" data-evidence=highlights_part(player, "files")>
-                <p><b>"Disk"</b><span class="closeup-label">{description}</span></p>
+                <p data-pictogram="disk"><b>"Disk"</b><span class="closeup-label">{description}</span></p>
                 {rows(on_disk)}
             </div>
         </div>
@@ -78,10 +80,10 @@ fn row(player: Player, run: &SortedRunView, closeup: &EngineCloseup, has_filters
         None => "",
     };
     let key = closeup.operation.as_ref().map(|operation| operation.key);
-    let mark = highlights_part(player, &name);
-    let files = run.files.iter().filter_map(|file| sorted_file(player, file, key));
+    let is_highlighted = highlights_part(player, &name);
+    let files = run.files.iter().filter_map(|file| sorted_file(player, file, key, is_highlighted));
     view! {
-        <div class="disk-run" class:disk-skipped={lookup == Some(Lookup::Filtered)} data-evidence=mark>
+        <div class="disk-run" class:disk-skipped={lookup == Some(Lookup::Filtered)}>
             <span class="closeup-label">{name}</span>
             <div class="disk-track">
                 {key.filter(|_| lookup.is_some()).map(|key| view! { <i style=("--key", key.to_string())></i> })}
@@ -95,11 +97,17 @@ fn row(player: Player, run: &SortedRunView, closeup: &EngineCloseup, has_filters
 }
 
 /// A box from the file's first key to its last; `None` for an empty memtable.
-fn sorted_file(player: Player, file: &SortedFile, operation_key: Option<u64>) -> Option<AnyView> {
+fn sorted_file(
+    player: Player,
+    file: &SortedFile,
+    operation_key: Option<u64>,
+    is_run_highlighted: bool,
+) -> Option<AnyView> {
     let (first, last) = (file.entries.first()?.key, file.entries.last()?.key);
     let is_consulted = file.lookup.is_some_and(|lookup| lookup != Lookup::Filtered);
     let parts = [is_consulted.then_some("path"), file.is_compacting.then_some("merging")];
-    let mark = parts.into_iter().flatten().any(|part| highlights_part(player, part));
+    let mark =
+        is_run_highlighted || parts.into_iter().flatten().any(|part| highlights_part(player, part));
     let entries = file.entries.iter().map(|entry| {
         entry_chip(player, *entry, operation_key == Some(entry.key) && !entry.is_superseded)
     });

@@ -3,6 +3,9 @@
 //! Under MVCC, an update adds a version, and each snapshot keeps reading the one that was current
 //! when the snapshot was taken. For example, if A takes a snapshot at `x = 5` and B then commits
 //! `x = 0`, the row shows both versions, and the older one is tagged with A's snapshot.
+//!
+//! Once A finishes, no snapshot can read the 5. That version then shrinks to an empty slot, which
+//! stands for the space that garbage collection can reclaim.
 
 use std::collections::BTreeSet;
 
@@ -22,6 +25,7 @@ pub(super) const MAX_ROWS: usize = 4;
 /// Older versions are drawn only if they are current or in a snapshot.
 const RECENT_VERSIONS: usize = 3;
 
+/// The first rows in key order, with any locked gaps between them.
 pub(super) fn rows(player: Player, db: &DatabaseView) -> AnyView {
     let shown = db.rows.len().min(MAX_ROWS);
     let more = (shown < db.rows.len()).then(|| format!("+ {} more", db.rows.len() - shown));
@@ -39,7 +43,7 @@ pub(super) fn rows(player: Player, db: &DatabaseView) -> AnyView {
     }
     items.extend(remaining_gaps(player, db, &gap_locks));
     items.extend(unlisted_rows(player, db));
-    view! { <div class="txn-rows">{items}<div class="txn-locks">{more}</div></div> }.into_any()
+    view! { <div class="txn-rows" class:roster=story::is_roster(db)>{items}<div class="txn-locks">{more}</div></div> }.into_any()
 }
 
 /// The locked gaps that precede no drawn row. Each is named, unless it follows the last drawn row.
@@ -131,6 +135,7 @@ fn row(player: Player, db: &DatabaseView, row: usize, is_numbered: bool) -> AnyV
     .into_any()
 }
 
+/// A row's versions, oldest first. Old ones that nobody reads are only counted.
 fn versions(player: Player, db: &DatabaseView, row: usize, is_numbered: bool) -> AnyView {
     let versions = &db.rows[row].versions;
     let in_snapshots = Vec::from_iter(
@@ -147,6 +152,7 @@ fn versions(player: Player, db: &DatabaseView, row: usize, is_numbered: bool) ->
     view! { <ol aria-label="Versions, oldest first">{more}{items.collect_view()}</ol> }.into_any()
 }
 
+/// One version with the snapshots that read it and, if `is_numbered`, the number of its commit.
 fn version(
     player: Player,
     db: &DatabaseView,
@@ -160,14 +166,16 @@ fn version(
         .iter()
         .filter(|snapshot| version_in_snapshot(&chain.versions, snapshot) == Some(index));
     let tags = Vec::from_iter(snapshots.map(|snapshot| {
-        let number = is_numbered.then(|| format!(" #{}", commit_number(db, |writer| !snapshot.later_commits.contains(&writer))));
+        let number = is_numbered.then(|| {
+            format!(" #{}", commit_number(db, |writer| !snapshot.later_commits.contains(&writer)))
+        });
         let session = db.transactions[snapshot.transaction].session;
         let name = &db.sessions[session];
         view! {
-            <span class="txn-tag" style=("--hue", hue(session))
+            <span class="txn-tag txn-snapshot" data-pictogram="camera" style=("--hue", hue(session))
                 data-evidence=highlights_part(player, &format!("snapshot {name}"))
             >
-                {format!("◉ {}", capitalize(name))}<span class="txn-detail">"'s snapshot"</span>{number}
+                {capitalize(name)}<span class="txn-detail">"'s snapshot"</span>{number}
             </span>
         }
     }));
@@ -183,14 +191,23 @@ fn version(
         view! { <em class="txn-commit">{format!("#{number}")}</em> }
     });
     view! {
-        <li class:dead=is_dead class:obsolete=is_labelled_dead data-evidence=is_highlighted>
+        <li class:dead=is_dead class:obsolete=is_labelled_dead data-evidence=is_highlighted
+            style=("--share", format!("{:.3}", share_of_largest(db, &chain.versions[index])))
+        >
             {chip(db, row, index, collects_early(player))}
             {tags}
             {number}
-            {is_labelled_dead.then(|| view! { <span class="txn-tag">"obsolete"</span> })}
+            {is_labelled_dead.then(|| view! { <span class="txn-tag">"reclaimable"</span> })}
         </li>
     }
     .into_any()
+}
+
+/// The length of a version's bar, from 0 to 1. All rows share one scale.
+fn share_of_largest(db: &DatabaseView, version: &RowVersionView) -> f64 {
+    let all_versions = db.rows.iter().take(MAX_ROWS).flat_map(|row| &row.versions);
+    let largest = all_versions.filter_map(|other| other.value).fold(1, i64::max);
+    version.value.unwrap_or(0).max(0) as f64 / largest as f64
 }
 
 /// Whether the version was replaced before the oldest snapshot, so that vacuum may remove it.
@@ -204,13 +221,15 @@ fn lock_tag(player: Player, db: &DatabaseView, lock: &SessionLockView) -> AnyVie
     let SessionLockView { session, target, mode, granted, .. } = lock;
     let column = db.sessions.iter().position(|name| name == session).unwrap_or(0);
     let session = capitalize(session);
+    let pictogram = if *granted { "lock" } else { "clock" };
     let text = match *mode {
         _ if !granted => format!("{session} waits"),
         "shared" => format!("{session}'s read lock"),
         _ => format!("{session}'s lock"),
     };
     view! {
-        <span class="txn-tag txn-lock" class:waiting=!granted style=("--hue", hue(column))
+        <span class="txn-tag txn-lock" class:waiting=!granted data-pictogram=pictogram
+            style=("--hue", hue(column))
             data-evidence=highlights_part(player, &format!("lock {target}"))
         >
             {text}

@@ -1,4 +1,8 @@
 //! Draws the sessions on the grid of the `schedule`, with a brief result for each statement.
+//!
+//! An anomaly is a matter of order, so time runs downward and each statement has a line of its own,
+//! in the column of the person who sent it. Frames, dependencies and lock waits are placed on the
+//! same grid, and therefore need no measuring.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::history::TransactionStatus;
@@ -66,6 +70,7 @@ pub(super) fn dependencies(db: &DatabaseView, shown: &[usize]) -> Vec<Arrow> {
     }
 }
 
+/// The person at the top of a column, with the state of their latest transaction.
 fn head(player: Player, db: &DatabaseView, session: usize) -> AnyView {
     let name = db.sessions[session].to_string();
     let is_highlighted = highlights_part(player, &format!("session {name}"));
@@ -80,7 +85,9 @@ fn head(player: Player, db: &DatabaseView, session: usize) -> AnyView {
         Some(TransactionStatus::Aborted) => ("fault", "✕ rolled back"),
     };
     view! {
-        <div class="txn-head" style=("--hue", hue(session)) data-evidence=is_highlighted>
+        <div class="txn-head" data-pictogram="person" style=("--hue", hue(session))
+            data-evidence=is_highlighted
+        >
             <b>{capitalize(&name)}</b>" "<span class=class>{status}</span>
         </div>
     }

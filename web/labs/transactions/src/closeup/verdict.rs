@@ -1,4 +1,8 @@
 //! Says in plain words what has gone wrong in a history, or what the database did to prevent it.
+//!
+//! The checker reports a cycle of dependencies, and the engine reports an error code. A learner
+//! needs a name and a reason instead, so each becomes a headline, such as "Write skew.", and a
+//! sentence about the sessions involved.
 
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};

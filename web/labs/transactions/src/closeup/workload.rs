@@ -1,4 +1,4 @@
-//! Draws a generated workload: a dot for each client, bars for the attempts, and a cell for each
+//! Draws a generated workload: a person for each client, bars for the attempts, and a cell for each
 //! row. Contention shows as rows that several clients use at once.
 
 use leptos::prelude::*;

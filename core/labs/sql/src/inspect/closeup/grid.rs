@@ -60,6 +60,8 @@ pub enum RowState {
     UncommittedDelete,
     /// A resharding has copied the row here, and has yet to cut over.
     Imported,
+    /// An entry that an asynchronous index lacks, although its row has committed.
+    Pending,
 }
 
 impl ColumnLabel {

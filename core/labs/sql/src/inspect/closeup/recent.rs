@@ -4,14 +4,13 @@
 //! are therefore those that its client has caused since the statement began.
 
 use crate::event::{StatementOutcome, StatementResult};
-use crate::message::{ShardCall, ShardReply};
+use crate::inspect::calls::{Call, pair_calls};
 use crate::parts::ClientId;
 use crate::waterfall::{Event, sent, traced};
 use crate::{Message, Process, SqlEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_runtime::session::Session;
-use shardlab_sim::SimEventKind;
 use shardlab_sql::parse::scanner::{has_phrase, starts_with_keyword};
 use shardlab_sql::shard::ShardRequest;
 use shardlab_sql::txn::Outcome;
@@ -59,26 +58,6 @@ impl Execution<'_> {
     }
 }
 
-/// The progress of a request or a reply, which may have been sent several times.
-#[derive(Default)]
-pub(super) struct Transit {
-    /// The send events of the copies that are on the network.
-    pub(super) in_flight: Vec<u32>,
-    /// At least one copy has been delivered.
-    pub(super) has_arrived: bool,
-}
-
-/// A request to a shard, and its reply.
-pub(super) struct Call<'s> {
-    pub(super) request: &'s ShardCall,
-    /// Set once the shard has sent a reply, which may still be on the network.
-    pub(super) reply: Option<&'s ShardReply>,
-    pub(super) outbound: Transit,
-    pub(super) inbound: Transit,
-    /// Whether the call belongs to the current statement, and is not mere bookkeeping.
-    pub(super) is_current: bool,
-}
-
 /// The current statement, and the recent calls of all clients in the order of their sending.
 pub(super) struct Activity<'s> {
     pub(super) statement: Option<Execution<'s>>,
@@ -86,13 +65,22 @@ pub(super) struct Activity<'s> {
 }
 
 impl Activity<'_> {
+    /// Whether `call` belongs to the current statement, and is not mere bookkeeping.
+    pub(super) fn is_current(&self, call: &Call<'_>) -> bool {
+        self.statement.as_ref().is_some_and(|statement| {
+            statement.client == &*call.request.context.txn.client
+                && statement.start_seq < call.first_send.seq
+                && !statement.is_bookkeeping(&call.request.request)
+        })
+    }
+
     pub(super) fn asked_shards(&self) -> BTreeSet<usize> {
-        let current = self.calls.iter().filter(|call| call.is_current);
+        let current = self.calls.iter().filter(|call| self.is_current(call));
         current.map(|call| call.request.shard.index()).collect()
     }
 
     pub(super) fn rows_sent(&self) -> u64 {
-        let current = self.calls.iter().filter(|call| call.is_current);
+        let current = self.calls.iter().filter(|call| self.is_current(call));
         current
             .map(|call| call.request.size.rows + call.reply.map_or(0, |reply| reply.size.rows))
             .sum()
@@ -120,7 +108,7 @@ pub(super) fn activity<'s>(
         let name = execution.client;
         (ClientId::is_scripted(name), ClientId::serves_workload(name), execution.latest_seq)
     });
-    Activity { calls: calls(&events, statement.as_ref()), statement }
+    Activity { calls: pair_calls(&events), statement }
 }
 
 /// The latest statement of each client. Only scripts trace theirs, so others are found by message.
@@ -160,67 +148,4 @@ fn executions<'s>(events: &[&'s Event]) -> BTreeMap<&'s str, Execution<'s>> {
         }
     }
     latest
-}
-
-/// Pairs each request with its reply, and notes which of their copies are still on the network. A
-/// retransmission has the same call ID as the original, and so joins its call.
-fn calls<'s>(events: &[&'s Event], statement: Option<&Execution<'_>>) -> Vec<Call<'s>> {
-    let mut calls = Vec::new();
-    // Both maps lead to positions in `calls`.
-    let mut by_id = BTreeMap::new();
-    let mut by_send_seq = BTreeMap::new();
-    for &event in events {
-        match (&event.kind, sent(event)) {
-            (_, Some(Message::Shard(_, request))) => {
-                let position = *by_id.entry((event.node, request.id)).or_insert(calls.len());
-                if position == calls.len() {
-                    calls.push(Call::new(request, event.seq, statement));
-                }
-                calls[position].outbound.in_flight.push(event.seq);
-                by_send_seq.insert(event.seq, position);
-            }
-            (SimEventKind::Sent { to, .. }, Some(Message::ShardReply(reply))) => {
-                let Some(&position) = by_id.get(&(*to, reply.id)) else { continue };
-                calls[position].reply = Some(reply);
-                calls[position].inbound.in_flight.push(event.seq);
-                by_send_seq.insert(event.seq, position);
-            }
-            (SimEventKind::Delivered { .. } | SimEventKind::Lost { .. }, _) => {
-                if let Some(position) = by_send_seq.remove(&event.cause) {
-                    calls[position].end_transit(event);
-                }
-            }
-            _ => {}
-        }
-    }
-    calls
-}
-
-impl<'s> Call<'s> {
-    fn new(request: &'s ShardCall, send_seq: u32, statement: Option<&Execution<'_>>) -> Self {
-        let is_current = statement.is_some_and(|statement| {
-            statement.client == &*request.context.txn.client
-                && statement.start_seq < send_seq
-                && !statement.is_bookkeeping(&request.request)
-        });
-        Self {
-            request,
-            reply: None,
-            outbound: Transit::default(),
-            inbound: Transit::default(),
-            is_current,
-        }
-    }
-
-    /// Records the delivery or loss of one of the call's messages.
-    fn end_transit(&mut self, event: &Event) {
-        let is_request = self.outbound.in_flight.contains(&event.cause);
-        let transit = if is_request { &mut self.outbound } else { &mut self.inbound };
-        transit.in_flight.retain(|send_seq| *send_seq != event.cause);
-        transit.has_arrived |= matches!(event.kind, SimEventKind::Delivered { .. });
-    }
-
-    pub(super) fn is_in_flight(&self) -> bool {
-        !self.outbound.in_flight.is_empty() || !self.inbound.in_flight.is_empty()
-    }
 }

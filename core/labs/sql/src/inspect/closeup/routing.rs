@@ -52,7 +52,7 @@ impl Scene<'_> {
         if !is_query || !(2..=MAX_SHARDS).contains(&self.catalog.layout.shard_count()) {
             return Vec::new();
         }
-        let calls: Vec<_> = calls.iter().filter(|described| described.call.is_current).collect();
+        let calls: Vec<_> = calls.iter().filter(|described| described.is_current).collect();
         let candidates = if has_phrase(text, &["join"]) {
             self.shuffle_routes(&calls)
         } else {

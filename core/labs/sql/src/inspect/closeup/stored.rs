@@ -9,11 +9,12 @@ use super::wording::client_name;
 use super::{ColumnLabel, Grid, GridRow, RowState, Scene};
 use crate::inspect::jobs::index_state_name;
 use crate::inspect::key_ranges::table_ranges;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_sql::catalog::{Index, Table};
+use shardlab_sql::parse::statement::IndexScope;
 use shardlab_sql::shard::{RowImages, ShardStore, ShardingRule, TablePartition, row_id};
 use shardlab_sql::value::Row;
 
@@ -22,6 +23,8 @@ pub(super) const MAX_TABLES: usize = 4;
 pub(super) const HASH_SCALE: usize = 60;
 /// Bounds the cost of a refresh. A table's count of rows omits the inserts among any further intents.
 const MAX_COUNTED_INTENTS: usize = 256;
+/// Bounds the cost of a refresh. A larger partition is not searched for pending index entries.
+const MAX_COMPARED_ROWS: usize = 64;
 
 impl Scene<'_> {
     /// Each table, followed by its secondary indexes.
@@ -41,7 +44,7 @@ impl Scene<'_> {
             });
             let is_shown = |index: &&Index| !index.primary && !self.options.hides(&index.name);
             let indexes = table.indexes.iter().filter(is_shown);
-            grids.extend(indexes.map(|index| self.index_grid(store, table, index)));
+            grids.extend(indexes.map(|index| self.index_grid(shard, store, table, index)));
         }
         grids
     }
@@ -122,7 +125,7 @@ impl Scene<'_> {
 
     /// The index's entries on this shard. A global index is a table with a shard key of its own,
     /// whereas a local one covers only the shard's own rows.
-    fn index_grid(&self, store: &ShardStore, table: &Table, index: &Index) -> Grid {
+    fn index_grid(&self, shard: usize, store: &ShardStore, table: &Table, index: &Index) -> Grid {
         let columns = index_columns(table, index);
         let mut grid = match &index.backing_table {
             Some(entries) => Grid {
@@ -134,6 +137,11 @@ impl Scene<'_> {
                 ..self.local_entries(store, table, index).unwrap_or_default()
             },
         };
+        let free_lines = self.options.max_rows.saturating_sub(grid.rows.len());
+        let pending = self.pending_entries(shard, store, table, index).unwrap_or_default();
+        for entry in pending.iter().take(free_lines) {
+            grid.rows.push(GridRow { state: RowState::Pending, ..self.grid_row(&columns, entry) });
+        }
         if let Some(key) = index.columns.first().and_then(|position| columns.get(*position)) {
             move_to_front(&mut grid, key);
         }
@@ -143,6 +151,42 @@ impl Scene<'_> {
         }
         let index_state = (!index.state.is_public()).then(|| index_state_name(index.state));
         Grid { title: index.name.clone(), index_state, ..grid }
+    }
+
+    /// The entries that belong on this shard but have not arrived. They are found by deriving the
+    /// entry of every committed row. `None` unless the index is asynchronous, in use and small.
+    fn pending_entries(
+        &self,
+        shard: usize,
+        store: &ShardStore,
+        table: &Table,
+        index: &Index,
+    ) -> Option<Vec<Row>> {
+        if index.scope != IndexScope::GlobalAsync || !index.state.is_public() {
+            return None;
+        }
+        let backing_table = index.backing_table.as_ref()?;
+        let is_small = |partition: &&TablePartition| partition.len() <= MAX_COMPARED_ROWS;
+        let committed = store.partition(&backing_table.name).filter(is_small)?;
+        // An entry has the ID of its row.
+        let mut arrived: BTreeSet<_> = committed.rows().map(|entry| row_id(&entry)).collect();
+        let intents = store.intents(&backing_table.name).take(MAX_COUNTED_INTENTS);
+        arrived.extend(intents.filter_map(|write| write.after).map(row_id));
+
+        let stores = self.state.shard_ids().filter_map(|source| self.state.shard(source));
+        let partitions = stores.filter_map(|source| source.partition(&table.name)).filter(is_small);
+        // During a schema change, a shard's rows may lack columns that the catalog's index names.
+        let current =
+            partitions.filter(|partition| partition.table().columns.len() == table.columns.len());
+        let missing =
+            current.flat_map(TablePartition::rows).filter(|row| !arrived.contains(&row_id(row)));
+        let entries = missing.filter_map(|row| index.global_entry(table, &row));
+        let shard_count = self.catalog.layout.shard_count();
+        Some(
+            entries
+                .filter(|entry| backing_table.sharding.shard(entry, shard_count) == shard)
+                .collect(),
+        )
     }
 
     /// `None` until the shard has learned of the index.

@@ -6,9 +6,10 @@
 //! appear at each shard as join inputs.
 
 use super::lineage::{output_columns, stored_columns, with_width};
-use super::recent::{Activity, Call, Transit};
+use super::recent::Activity;
 use super::wording::{client_name, request_label};
 use super::{ColumnLabel, Grid, MAX_SHARDS, Scene};
+use crate::inspect::calls::{Call, Transit};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -57,6 +58,8 @@ pub struct Flight {
 /// A call, with the columns of the rows that it carries.
 pub(super) struct DescribedCall<'s> {
     pub(super) call: &'s Call<'s>,
+    /// Whether the call belongs to the statement that the picture follows.
+    pub(super) is_current: bool,
     /// One list for each stage input of the request.
     pub(super) input_columns: Vec<Vec<ColumnLabel>>,
     pub(super) reply_columns: Vec<ColumnLabel>,
@@ -67,7 +70,8 @@ impl Scene<'_> {
     /// Describes the latest calls that belong to the current statement or are in flight.
     pub(super) fn describe_calls<'s>(&self, activity: &'s Activity<'s>) -> Vec<DescribedCall<'s>> {
         let drawn = activity.calls.iter().filter(|call| call.request.shard.index() < MAX_SHARDS);
-        let calls: Vec<_> = drawn.filter(|call| call.is_current || call.is_in_flight()).collect();
+        let calls: Vec<_> =
+            drawn.filter(|call| activity.is_current(call) || call.is_in_flight()).collect();
         let mut described = Vec::new();
         for &call in &calls[calls.len().saturating_sub(MAX_CALLS)..] {
             let inputs = stage_inputs(call);
@@ -87,7 +91,13 @@ impl Scene<'_> {
             };
             let input_columns = inputs.iter().map(columns_of).collect();
             let origins = origins(inputs, &described).unwrap_or_default();
-            described.push(DescribedCall { call, input_columns, reply_columns, origins });
+            described.push(DescribedCall {
+                call,
+                is_current: activity.is_current(call),
+                input_columns,
+                reply_columns,
+                origins,
+            });
         }
         described
     }
@@ -102,7 +112,7 @@ impl Scene<'_> {
             if traffic.flights.len() < MAX_MESSAGES {
                 traffic.flights.extend(self.flight(described));
             }
-            if described.call.is_current {
+            if described.is_current {
                 self.record_arrivals(described, &mut traffic);
             }
         }
@@ -117,12 +127,12 @@ impl Scene<'_> {
         if !stage_inputs(call).is_empty() {
             // The gateway has passed the earlier rows on.
             traffic.replies.clear();
-            if call.outbound.has_arrived {
+            if call.outbound.arrived_at.is_some() {
                 traffic.join_inputs = self.request_grids(described);
             }
         }
         let status = match &call.request.request {
-            _ if call.inbound.has_arrived => {
+            _ if call.inbound.arrived_at.is_some() => {
                 traffic.replies.extend(self.response_grid(described));
                 reply_label(call)
             }
@@ -154,7 +164,7 @@ impl Scene<'_> {
             },
         };
         // Background work and bookkeeping would distract from the statement, unless they move rows.
-        (call.is_current || !flight.payload.is_empty()).then_some(flight)
+        (described.is_current || !flight.payload.is_empty()).then_some(flight)
     }
 
     fn request_grids(&self, described: &DescribedCall<'_>) -> Vec<Grid> {

@@ -1,6 +1,11 @@
 //! The things that a machine of the load picture holds: tokens, cache entries, rows or connections.
 //!
 //! Rates show that a remedy works, and these show how. All are read from the nodes' memory.
+//!
+//! For example, a throttle's rates say that 32 of 60 reads are admitted, and its empty bucket says
+//! why. A machine that is down has no memory to read, so the functions that inspect one return
+//! `None`. A lab can be far larger than a lesson, so the `MAX_` constants cut each list to what
+//! fits on a card.
 
 use crate::Process;
 use crate::gateway::Gateway;
@@ -29,19 +34,23 @@ const MAX_CONNECTIONS_PER_POOL: usize = 64;
 /// The drawing inside a machine's card.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum Contents {
+    /// A gateway's token buckets: one for each shard, or one that all shards share.
     Buckets {
         shown: Vec<Bucket>,
         /// The number of further buckets, for which there is no room.
         omitted: usize,
     },
+    /// The first answers that a cache holds.
     Cache {
         entries: Vec<Tile>,
         /// Whether a reader has permission to fetch a missing entry.
         is_leased: bool,
     },
+    /// The one stored row that a step is about, such as a hot counter.
     Row(Tile),
     /// Every row of the table, in the order of insertion.
     Memory(Vec<RowResidence>),
+    /// The connections that the gateways keep open to a shard.
     Connections {
         /// The first connections of the first gateways, with `true` for one that is in use.
         pools: Vec<Vec<bool>>,
@@ -96,6 +105,7 @@ fn format_millionths(millionths: u64) -> String {
     text.trim_end_matches('0').trim_end_matches('.').into()
 }
 
+/// The parts, such as caches and throttles, that are deployed at the playhead.
 pub(super) fn parts_in_force<'s>(
     state: &'s ClusterState<'_>,
 ) -> impl Iterator<Item = &'s ObservedPart> {
@@ -103,6 +113,7 @@ pub(super) fn parts_in_force<'s>(
     parts.filter(|part| part.is_in_force)
 }
 
+/// The clients' tokens for retries; `None` unless their retry policy has a budget.
 pub(super) fn retry_budget(state: &ClusterState<'_>) -> Option<Bucket> {
     let level = parts_in_force(state).find_map(|part| part.observer.retry_budget())?;
     Some(Bucket::new("Retry budget".into(), level))
@@ -125,6 +136,8 @@ pub(super) fn buckets(state: &ClusterState<'_>, node: NodeId) -> Option<Contents
     })
 }
 
+/// The entries of a cache node. Caches belong to the application, so they run the clients' kind of
+/// process.
 pub(super) fn cache_entries(state: &ClusterState<'_>, node: NodeId) -> Option<Contents> {
     let Process::Clients(application) = state.view.cluster.machine(node)? else { return None };
     let now = state.view.cluster.now();
@@ -176,6 +189,8 @@ pub(super) fn connections(state: &ClusterState<'_>, shard: usize) -> Option<Cont
     (!pools.is_empty()).then_some(Contents::Connections { pools, total })
 }
 
+/// The shard's rows of the table that was created first, which is taken to be the scenario's
+/// subject.
 fn oldest_table<'w>(state: &ClusterState<'w>, shard: usize) -> Option<&'w TablePartition> {
     let table = state.catalog()?.tables.values().min_by_key(|table| table.created_at)?;
     state.shard(ShardId(shard as u16))?.partition(&table.name)

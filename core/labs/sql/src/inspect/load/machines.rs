@@ -41,10 +41,20 @@ pub struct LoadView {
     pub tiers: Vec<Vec<Machine>>,
 }
 
+/// The job that a machine does, which decides how it is drawn.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum MachineKind {
+    Gateway,
+    WriteBuffer,
+    Cache,
+    Storage,
+}
+
 /// The card of one machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Machine {
     pub name: String,
+    pub kind: MachineKind,
     /// Such as `Shard 2`. It is empty for a gateway, whose name already says so.
     pub role: String,
     /// A label such as `down`; `None` for a healthy machine.
@@ -156,7 +166,8 @@ impl Scene<'_> {
         self.nodes.iter().find(|node| node.name == view.name)
     }
 
-    fn machine(&self, view: &NodeView, role: &str) -> Option<Machine> {
+    /// The measurements that all kinds of machine share. Callers add the bars and the contents.
+    fn machine(&self, view: &NodeView, kind: MachineKind, role: &str) -> Option<Machine> {
         let node = self.node(view)?;
         let is_down = node.power == PowerState::Down;
         // The message at the front of the processor's queue is in service, not waiting.
@@ -164,6 +175,7 @@ impl Scene<'_> {
         let waiting = queue_length.map(|length| u64::from(length.saturating_sub(1)));
         Some(Machine {
             name: node.name.clone(),
+            kind,
             role: role.into(),
             fault: if is_down { Some("down".into()) } else { node.fault_labels().pop() },
             requests_per_second: self.rate(|flow| flow.to == node.id),
@@ -179,7 +191,7 @@ impl Scene<'_> {
     fn gateways(&self) -> Vec<Machine> {
         let gateways = self.cluster.gateways.iter();
         if self.options.shows_gateways {
-            gateways.filter_map(|view| self.machine(view, "")).collect()
+            gateways.filter_map(|view| self.machine(view, MachineKind::Gateway, "")).collect()
         } else if self.options.shows_throttle {
             gateways.filter_map(|view| self.throttle(view)).collect()
         } else {
@@ -189,7 +201,7 @@ impl Scene<'_> {
 
     /// Shows a gateway by its tokens, and by the statements that it admits and refuses.
     fn throttle(&self, view: &NodeView) -> Option<Machine> {
-        let (gateway, node) = (self.machine(view, "")?, self.node(view)?.id);
+        let (gateway, node) = (self.machine(view, MachineKind::Gateway, "")?, self.node(view)?.id);
         let refused = self.tallies.rate(node, Counted::Part(Tally::Throttled));
         let bars = vec![
             Bar::new("Admitted", gateway.requests_per_second.saturating_sub(refused)),
@@ -215,7 +227,10 @@ impl Scene<'_> {
     /// The workers that hold a write buffer.
     fn write_buffers(&self) -> Vec<Machine> {
         let write_buffer = |view| {
-            let (worker, node) = (self.machine(view, "Write buffer")?, self.node(view)?.id);
+            let (worker, node) = (
+                self.machine(view, MachineKind::WriteBuffer, "Write buffer")?,
+                self.node(view)?.id,
+            );
             let queue = Queue {
                 length: self.buffered(node, "unflushed-writes")?,
                 label: "in memory",
@@ -242,7 +257,7 @@ impl Scene<'_> {
     }
 
     fn cache(&self, view: &NodeView) -> Option<Machine> {
-        let (cache, node) = (self.machine(view, "Cache")?, self.node(view)?.id);
+        let (cache, node) = (self.machine(view, MachineKind::Cache, "Cache")?, self.node(view)?.id);
         let bar = |label, tally| Bar::new(label, self.tallies.rate(node, Counted::Part(tally)));
         let mut bars = vec![bar("Hits", Tally::CacheHit), bar("Misses", Tally::CacheMiss)];
         bars.extend(Some(bar("Told to wait", Tally::CacheWait)).filter(|bar| bar.per_second > 0));
@@ -269,6 +284,8 @@ impl Scene<'_> {
         hosts.into_iter().filter_map(|host| self.server(host, flushed_to)).collect()
     }
 
+    /// A storage machine. If it hosts a single shard, the scenario's options choose one detail to
+    /// show, because a card has room for no more.
     fn server(&self, host: &NodeView, flushed_to: Option<NodeId>) -> Option<Machine> {
         let is_hosted =
             |group: &&GroupView| group.replicas.iter().any(|replica| replica.name == host.name);
@@ -279,7 +296,8 @@ impl Scene<'_> {
             [shard] => format!("Shard {shard}"),
             _ => format!("{} shards", shards.len()),
         };
-        let (mut server, node) = (self.machine(host, &role)?, self.node(host)?.id);
+        let (mut server, node) =
+            (self.machine(host, MachineKind::Storage, &role)?, self.node(host)?.id);
         if flushed_to == Some(node) {
             server.writes_per_request = self.count("writes-per-flush").filter(|writes| *writes > 0);
         }

@@ -15,7 +15,7 @@ pub use crate::server::RowResidence;
 pub use charts::{Chart, Line, Point, Quantity, load_charts};
 pub use contents::{Bucket, Contents, Expiry, Tile};
 pub use conversation::{Arrow, Conversation, Peer};
-pub use machines::{Bar, LoadView, Machine, Queue, load_view};
+pub use machines::{Bar, LoadView, Machine, MachineKind, Queue, load_view};
 
 use shardlab_base::Duration;
 use shardlab_runtime::scenario::closeup::CloseupOptions;

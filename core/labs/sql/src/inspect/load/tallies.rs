@@ -1,4 +1,9 @@
 //! The rates of hits, refusals, retries and the like, counted in the last second of the trace.
+//!
+//! A metric is a total since the start of the run, whereas the picture shows what each node is
+//! doing now. So this module scans the end of the trace, classifies each event, and divides the
+//! counts by the time that the scan covers. For example, 30 hits in a window of half a second are
+//! 60 hits per second.
 
 use crate::inspect::activity::Window;
 use crate::parts::Tally;
@@ -14,8 +19,11 @@ use shardlab_sql::shard::ShardRequest;
 /// Something that a node has done to a request.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Counted {
+    /// An outcome that a part reports, such as a cache hit or a refusal.
     Part(Tally),
+    /// A read that a shard answered from memory.
     MemoryRead,
+    /// A read for which a shard needed its disk.
     DiskRead,
 }
 
@@ -26,6 +34,7 @@ pub(super) struct Tallies {
 }
 
 impl Tallies {
+    /// Counts the events of the window that ends at the playhead.
     pub(super) fn recent(session: &Session, cluster: usize) -> Self {
         let Window { seqs, covered_micros } = Window::ending_now(session);
         let nodes = session.cluster_nodes::<Process>(cluster);
@@ -53,12 +62,20 @@ impl Tallies {
         self.rates.get(&(node, counted)).copied().unwrap_or(0)
     }
 
+    /// The rate summed over all nodes.
     pub(super) fn total_rate(&self, counted: Counted) -> u64 {
         self.rates.iter().filter(|((_, other), _)| *other == counted).map(|(_, rate)| rate).sum()
     }
 }
 
 /// The machine that has received all the recent flushes of `workers`, and little else.
+///
+/// The picture labels that machine's rate with the size of a flush, as in "2/s of +30 each". The
+/// label would be false if the flushes were divided among machines, or if most requests were not
+/// flushes.
+///
+/// A worker sends its flush to a gateway, which then calls the shard. The client's name links the
+/// two messages.
 pub(super) fn flush_target(
     session: &Session,
     cluster: usize,
@@ -93,6 +110,7 @@ pub(super) fn flush_target(
     (is_only_target && other_calls < flushed_to.len()).then_some(target)
 }
 
+/// The outcome that a message reveals about its sender, if any.
 fn classify_message(message: &Message) -> Option<Counted> {
     match message {
         Message::Part(_, payload) => payload.tally().map(Counted::Part),
@@ -103,6 +121,7 @@ fn classify_message(message: &Message) -> Option<Counted> {
     }
 }
 
+/// The outcome that a part has recorded in a trace event, if any.
 fn classify_event(event: &SqlEvent) -> Option<Counted> {
     let SqlEvent::Part(_, payload) = event else { return None };
     payload.tally().map(Counted::Part)

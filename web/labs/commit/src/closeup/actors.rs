@@ -1,0 +1,76 @@
+//! Heads each lifeline of the sequence diagram with a pictogram and a name.
+//!
+//! The cards beside the diagram show the machines' state, so a head only says who acts: a person
+//! for the client, a signpost for the coordinator, and a database in its own color for each shard.
+//! A Raft group has one lifeline, which its present leader heads.
+
+use leptos::prelude::*;
+use shardlab_lab_commit::inspect::BankView;
+use shardlab_lab_commit::sequence::SequenceView;
+use shardlab_layout::picture::model::Node;
+use shardlab_ui::closeup::marks::machine_buttons;
+use shardlab_ui::player::Player;
+
+use super::machines::hue;
+use crate::heads::groups;
+use crate::sequence::Columns;
+
+/// The head of one lifeline.
+#[derive(Clone, PartialEq)]
+pub(super) struct Actor {
+    node: Node,
+    pictogram: &'static str,
+    color: String,
+    /// The position of the lifeline, in percent of the diagram's width.
+    left: f64,
+}
+
+/// The heads of a diagram that is laid out for `width`.
+pub(super) fn model(
+    bank: &BankView,
+    nodes: &[Node],
+    sequence: &SequenceView,
+    width: f64,
+) -> Vec<Actor> {
+    let columns = Columns::new(sequence.lifelines.len(), width);
+    let actors = sequence.lifelines.iter().enumerate().filter_map(|(column, lifeline)| {
+        let node = nodes.iter().find(|node| node.ids().any(|id| id == lifeline.node.0))?;
+        let shard = bank
+            .shards
+            .iter()
+            .position(|shard| shard.nodes.iter().any(|replica| replica.name == node.name));
+        let pictogram = match shard {
+            Some(_) => "database",
+            None if node.is_client => "person",
+            None if node.name.ends_with("oracle") => "clock",
+            None => "router",
+        };
+        Some(Actor {
+            node: group_leader(bank, nodes, node).unwrap_or(node).clone(),
+            pictogram,
+            color: shard.map_or_else(|| "var(--text-secondary)".to_owned(), |index| hue(index + 1)),
+            left: columns.x(column) * 100.0 / width,
+        })
+    });
+    actors.collect()
+}
+
+fn group_leader<'n>(bank: &BankView, nodes: &'n [Node], member: &Node) -> Option<&'n Node> {
+    let group =
+        groups(bank).find(|group| group.iter().any(|replica| replica.name == member.name))?;
+    let leader = group.iter().find(|replica| replica.is_leader)?;
+    nodes.iter().find(|node| node.name == leader.name)
+}
+
+pub(super) fn head(player: Player, actor: ReadSignal<Actor>) -> AnyView {
+    view! {
+        <div class="bank-actor" class:down=move || actor.read().node.is_down
+            style:left=move || format!("{:.2}%", actor.read().left)
+            style=("--hue", move || actor.read().color.clone())
+            style=("--actor", move || format!("var(--pictogram-{})", actor.read().pictogram))
+        >
+            {machine_buttons(player, move || vec![actor.read().node.clone()])}
+        </div>
+    }
+    .into_any()
+}
