@@ -9,6 +9,8 @@ use shardlab_course::{Answer, Document, Interview, Section, TaskKind, slug};
 use shardlab_testkit::scale;
 
 const SYLLABUS_ITEMS: u32 = 127;
+/// A reader who only presses Continue for longer than this stops thinking along.
+const MAX_BEATS_BEFORE_FIRST_TASK: usize = 15;
 
 fn gallery_scenario(name: &str) -> Option<String> {
     let files = paths::files(&paths::root().join("static/scenarios"));
@@ -89,6 +91,15 @@ fn lessons_and_challenges_have_beats_a_task_a_recap_and_a_source() {
             assert!(step.beats().len() > 1, "{id}: `{}` does not narrate its run", step.title);
         }
         assert!(paths::root().join(document.intro.meta.source.expect(&id)).is_file(), "{id}");
+    }
+}
+
+#[test]
+fn lessons_reach_their_first_task_early() {
+    for (id, document) in documents().iter().filter(|(id, _)| id.starts_with("lessons/")) {
+        let opening = document.sections.iter().take_while(|section| section.task().is_none());
+        let beats: usize = opening.map(|section| section.beats().len()).sum();
+        assert!(beats <= MAX_BEATS_BEFORE_FIRST_TASK, "{id} opens with {beats} beats");
     }
 }
 
