@@ -47,6 +47,8 @@ pub struct Meta {
     pub verdict: Option<String>,
     /// The picture that the section shows, until a cue changes it.
     pub view: Option<View>,
+    /// The heading of the step whose picture a recap shows first.
+    pub key_step: Option<String>,
     /// Other spellings of a glossary term, or the former headings or paths of a step.
     pub aliases: Vec<String>,
     /// Glossary terms that this document uses in their everyday sense.

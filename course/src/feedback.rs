@@ -29,7 +29,10 @@ impl CheckedGoal<'_> {
     pub(crate) fn feedback(&self, labs: Registry) -> String {
         let measured = &self.verdict.measured;
         let has_no_value = measured.contains("undefined") || measured.starts_with("no samples");
-        if self.report == Some("") || has_no_value {
+        // The author's `failure` says why an attack failed. That the invariant held adds only jargon.
+        let is_invariant = matches!(self.expectation.assertion, Assertion::Invariant(..));
+        let is_failed_attack = is_invariant && self.expectation.negated && !is_met(self.verdict);
+        if self.report == Some("") || has_no_value || is_failed_attack {
             String::new()
         } else if matches!(self.verdict.outcome(), Outcome::Untested | Outcome::Undecided) {
             "Too little happened in the run to confirm this goal.".to_owned()

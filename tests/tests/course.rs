@@ -86,6 +86,10 @@ fn lessons_and_challenges_have_beats_a_task_a_recap_and_a_source() {
         let (recap, steps) = document.sections.split_last().expect(&id);
         assert_eq!(recap.title, "Recap", "{id}");
         assert!(recap.prose().any(|text| text.contains("### Further reading")), "{id}");
+        if let Some(heading) = &recap.meta.key_step {
+            let is_key_step = |step: &Section| step.title == *heading && !step.beats().is_empty();
+            assert!(steps.iter().any(is_key_step), "{id} has no narrated step `{heading}`");
+        }
         assert!(steps.iter().any(|step| step.task().is_some()), "{id} has no task");
         for step in steps.iter().filter(|step| step.scenario.is_some()) {
             assert!(step.beats().len() > 1, "{id}: `{}` does not narrate its run", step.title);

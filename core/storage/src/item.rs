@@ -162,6 +162,21 @@ impl Value {
             Self::Tombstone => String::from("null"),
         }
     }
+
+    /// A label that is short enough to draw. A generated value has no contents, so its stamp stands
+    /// for it, as in `#17`. Appends make a text grow throughout a run, so only its end is shown.
+    #[must_use]
+    pub fn short_label(&self) -> String {
+        const MAX_CHARS: usize = 24;
+        match self {
+            Self::Filler { stamp, .. } => alloc::format!("#{stamp}"),
+            Self::Text(text) => match text.char_indices().nth_back(MAX_CHARS - 1) {
+                Some((start, _)) if start > 0 => alloc::format!("…{}", &text[start..]),
+                _ => self.format(),
+            },
+            Self::Tombstone => self.format(),
+        }
+    }
 }
 
 /// One version of one key.

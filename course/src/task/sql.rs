@@ -97,14 +97,24 @@ fn to_one_line(sql: &str) -> Result<String, String> {
 /// A view that reads the clock could be empty, and therefore fast, except when an audit looks at it.
 /// A syntax error is left for the run to report.
 fn defines_view_of_clock(sql: &str) -> bool {
-    let mut reads_clock = false;
-    for parsed in parse(sql, Dialect::Postgres).unwrap_or_default() {
-        let Statement::CreateView(view) = &parsed.statement else { continue };
-        walk(Node::Query(&view.query), &mut |node| {
-            reads_clock |= matches!(node, Node::Expr(Expr { kind: ExprKind::Clock(_), .. }));
-        });
-    }
-    reads_clock
+    parse(sql, Dialect::Postgres).unwrap_or_default().iter().any(|parsed| {
+        matches!(&parsed.statement, Statement::CreateView(view) if calls_clock(Node::Query(&view.query)))
+    })
+}
+
+/// Whether any of the statements reads the clock. A syntax error is left for the run to report.
+pub(super) fn reads_clock(sql: &str) -> bool {
+    let statements = parse(sql, Dialect::Postgres).unwrap_or_default();
+    statements.iter().any(|parsed| calls_clock(Node::Statement(&parsed.statement)))
+}
+
+/// Whether the syntax tree below `root` contains a function such as `now()`.
+fn calls_clock(root: Node<'_>) -> bool {
+    let mut found = false;
+    walk(root, &mut |node| {
+        found |= matches!(node, Node::Expr(Expr { kind: ExprKind::Clock(_), .. }));
+    });
+    found
 }
 
 /// An expression that adds up the rows of every created table. The learner chooses the names, so an

@@ -42,8 +42,12 @@ pub(super) fn completes_a_lesson(ctx: &mut TestContext<'_>) -> Result<(), String
     pass_task(window)?;
     wait_for_text(window, "effort", "2 attempts")?;
     window.click("[data-role=continue]")?;
-    window.click("[data-role=next-picture]")?;
-    window.find(&format!(".learn-review a:not([href$='{FIRST_STEP}'])"))?;
+    // The recap may open on any step, so either of its two buttons may be disabled.
+    window.find(".learn-review nav a")?;
+    let shown_step = "document.querySelector('.learn-review nav a').hash";
+    let opening_step = window.run(&format!("return {shown_step}"), &[])?;
+    window.click(".learn-review nav button:enabled")?;
+    window.wait_until(&format!("{shown_step} !== {opening_step}"))?;
     window.find(".learn-review [data-beat] .closeup")?;
     accessibility::audit_both_themes(ctx)?;
     ctx.reopen("#learn")?;

@@ -1,6 +1,6 @@
 //! The view model of a cluster's close-up: every node's copies of a few keys, its hints and its
 //! beliefs about its peers. `requests` adds the latest operations, `versions` gives each value its
-//! version, and `wording` finds the labels.
+//! version, `causality` orders operations by happens-before, and `wording` finds the labels.
 //!
 //! A leaderless store has no single value of a key, only copies that may disagree. The view
 //! therefore lists a key replica by replica. For example, after a write of `x = 2` that n3 missed,
@@ -8,10 +8,12 @@
 //! copy shows 2 with the origin "repaired". No node stores that origin, so it is found in the
 //! trace.
 
+mod causality;
 mod requests;
 mod versions;
 mod wording;
 
+pub use causality::{CausalHistory, CausalOperation};
 pub use requests::{BackwardRead, ClearedBy, Tally, TallyState};
 pub use versions::VersionedValue;
 

@@ -289,7 +289,7 @@ fn replica_details(
             number: command.seq,
         });
         let value =
-            command.and_then(|command| command.ops.first()?.value.as_ref()).map(wording::value);
+            command.and_then(|command| command.ops.first()?.value.as_ref()).map(Value::short_label);
         Some((index, LabelledEntry { label, term: entry.term.0, is_duplicate, request, value }))
     });
     let items = replica.into_iter().flat_map(|replica| replica.store().items());
@@ -303,7 +303,7 @@ fn replica_details(
         age_micros: safe_time.map(|time| nodes.clock(node).0.saturating_sub(time.0)),
         entries: entries.collect(),
         snapshot_end: snapshot.map_or(0, |snapshot| snapshot.last_included.index.0),
-        state: listed.map(|item| (item.key.text().into(), wording::value(&item.value))).collect(),
+        state: listed.map(|item| (item.key.text().into(), item.value.short_label())).collect(),
         read: replica.and_then(|replica| read_progress(replica, node, recent)),
     })
 }

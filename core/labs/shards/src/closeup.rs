@@ -215,7 +215,7 @@ fn describe_bounds(start: &str, end: Option<&str>) -> String {
 fn short_value(value: &Value) -> String {
     match value {
         Value::Filler { stamp, .. } => VALUE_WORDS[*stamp as usize % VALUE_WORDS.len()].into(),
-        Value::Text(_) | Value::Tombstone => value.format(),
+        Value::Text(_) | Value::Tombstone => value.short_label(),
     }
 }
 

@@ -21,14 +21,18 @@ const MAX_OPTIONS: usize = 64;
 const KEYWORDS: [&str; 11] = [
     "accounts", "color", "crowd", "follow", "hide", "limit", "load", "name", "rack", "rows", "show",
 ];
-const SHOWN_PARTS: [&str; 12] = [
+const SHOWN_PARTS: [&str; 16] = [
+    "causality",
     "copies",
     "election",
     "failover",
     "gossip",
+    "graph",
     "hashes",
     "hints",
+    "hours",
     "index-build",
+    "lamport",
     "large-map",
     "regions",
     "resharding",

@@ -11,6 +11,7 @@ use shardlab_base::text::token::{Token, TokenKind, tokenize};
 use shardlab_sql_syntax::scanner::{Class, Syntax, scan, starts_with_keyword};
 
 use super::{join, options};
+use crate::task::sql::reads_clock;
 
 /// The options that hold whole SQL statements. Other quoted text is at most a fragment of one.
 const STATEMENT_OPTIONS: [&str; 5] = ["apply", "step", "undo", "probe", "discrepancy"];
@@ -33,6 +34,10 @@ pub struct PartOffer {
     /// long enough to notice that unread messages expire after an hour.
     #[serde(default)]
     pub(super) read_only: Vec<String>,
+    /// Whether the part's SQL may call functions such as `now()`. They are refused by default,
+    /// because a consumer could use them to work only when an audit is due.
+    #[serde(default)]
+    allow_clock: bool,
 }
 
 /// A part that has passed the checks.
@@ -82,6 +87,9 @@ impl PartOffer {
         for option in options(body).skip(1) {
             self.check_limit(option)?;
             check_effects(option, read_only)?;
+            if !self.allow_clock && reads_clock(&quoted_sql(option)) {
+                return Err(format!("in this challenge, `{keyword}` cannot read the clock"));
+            }
         }
         for word in self.required.iter().chain(self.max.keys()) {
             if !options(body).skip(1).any(|option| option[0].raw == word) {
@@ -120,15 +128,19 @@ fn check_token(token: &Token<'_>) -> Result<(), String> {
     }
 }
 
+/// The SQL in an option's quoted strings, joined as the simulator joins them.
+fn quoted_sql(option: &[Token<'_>]) -> String {
+    let strings = option.iter().filter(|token| token.kind == TokenKind::Quoted);
+    Vec::from_iter(strings.map(Token::unquoted)).join("\n")
+}
+
 /// Checks that an option changes neither the schema, the cluster nor a read-only table.
 fn check_effects(option: &[Token<'_>], read_only: &[String]) -> Result<(), String> {
     let word = option[0].raw;
     if word == "into" {
         return check_writable(&join(&option[1..]), read_only);
     }
-    // The simulator joins adjacent strings in the same way.
-    let strings = option.iter().filter(|token| token.kind == TokenKind::Quoted);
-    let sql = Vec::from_iter(strings.map(Token::unquoted)).join("\n");
+    let sql = quoted_sql(option);
     if STATEMENT_OPTIONS.contains(&word) {
         let verbs = ["select", "insert", "update", "delete", "with"];
         if !Syntax::Postgres.statements(&sql).all(|text| starts_with_keyword(text, &verbs)) {

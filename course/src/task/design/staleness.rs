@@ -3,7 +3,7 @@
 //! A write buffer and a cache each delay a write, and their delays add up. With `flush 900ms` and
 //! `ttl 900ms`, a reader can cache the old value just before the flush, and others then see it for
 //! 1.8 s after the write. An audit at a fixed time rarely meets that worst case, so the bound is
-//! computed from the parts' options.
+//! computed from the parts' options. A standby or a consumer likewise lags by its poll interval.
 
 use shardlab_base::text::token::tokenize;
 
@@ -11,9 +11,9 @@ use super::options;
 use super::part::Part;
 use crate::Micros;
 
-// The simulator's defaults, as listed in `docs/reference/scenarios.md`.
-const DEFAULT_FLUSH_INTERVAL: Micros = Micros(100_000);
-const DEFAULT_TTL: Micros = Micros(1_000_000);
+/// The delay of a part that does not state its interval. Only the simulator knows the default, so a
+/// challenge that grades staleness lists the interval among the part's `required` options.
+const UNBOUNDED: Micros = Micros(u64::MAX);
 
 /// The largest sum of the delays on one table. The time for messages and queues is not included.
 pub(super) fn worst_case(parts: &[Part]) -> Micros {
@@ -25,23 +25,20 @@ pub(super) fn worst_case(parts: &[Part]) -> Micros {
 }
 
 fn delay(part: &Part) -> Micros {
-    // `remedy` is the option with which the part no longer hides an acknowledged write.
-    let (interval, default, remedy) = match part.keyword.as_str() {
-        "buffer" => ("flush", DEFAULT_FLUSH_INTERVAL, "ack-after-flush"),
-        "cache" => ("ttl", DEFAULT_TTL, "invalidate"),
+    let lines = tokenize(&part.statement);
+    let settings = Vec::from_iter(lines.iter().flat_map(|line| options(&line.tokens).skip(1)));
+    // As in the simulator, the last occurrence of an option wins.
+    let find =
+        |word: &str| settings.iter().rfind(|option| option[0].raw.eq_ignore_ascii_case(word));
+    let has = |word: &str| find(word).is_some();
+    let interval = match part.keyword.as_str() {
+        "buffer" if !has("ack-after-flush") => find("flush"),
+        // Without leases, a slow reader can cache the old value just after its invalidation.
+        "cache" if !(has("invalidate") && has("leases")) => find("ttl"),
+        "standby" | "consumer" => find("poll"),
         _ => return Micros(0),
     };
-    let mut delay = default;
-    for line in tokenize(&part.statement) {
-        for option in options(&line.tokens).skip(1) {
-            if option[0].raw.eq_ignore_ascii_case(remedy) {
-                return Micros(0);
-            }
-            if option[0].raw.eq_ignore_ascii_case(interval) {
-                let text = String::from_iter(option[1..].iter().map(|token| token.raw));
-                delay = Micros::try_from(text).unwrap_or(Micros(u64::MAX));
-            }
-        }
-    }
-    delay
+    let Some(option) = interval else { return UNBOUNDED };
+    let text = String::from_iter(option[1..].iter().map(|token| token.raw));
+    Micros::try_from(text).unwrap_or(UNBOUNDED)
 }

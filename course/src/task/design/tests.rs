@@ -51,13 +51,32 @@ fn delays_of_a_cache_and_a_buffer_add_up() {
     for (design, millis) in [
         ("", "0"),
         ("cache posts, ttl 900ms\nbuffer POSTS, flush 0.9s", "1800"),
-        ("cache posts\nbuffer posts", "1100"),
+        ("cache posts, ttl 1ms, ttl 2s", "2000"),
+        ("standby spare, poll 1200ms", "1200"),
+        ("consumer fast, poll 100ms\nconsumer slow, poll 2s", "2000"),
+        ("cache posts, invalidate, ttl 9s", "9000"),
         ("cache posts, ttl 900ms\nbuffer users, flush 800ms", "900"),
         ("cache posts, ttl 900ms\nbuffer posts, flush 800ms, ack-after-flush", "900"),
-        ("cache posts, invalidate, ttl 9s\nbuffer posts, flush 800ms", "800"),
+        ("cache posts, invalidate, leases, ttl 9s\nbuffer posts, flush 800ms", "800"),
     ] {
         assert_eq!(control().fill("d", "${d.staleness}", design).unwrap(), millis, "{design}");
     }
+}
+
+#[test]
+fn an_omitted_interval_meets_no_bound_on_staleness() {
+    for design in ["cache posts", "buffer posts", "standby spare", "cache posts\nbuffer posts"] {
+        let millis = control().fill("d", "${d.staleness}", design).unwrap();
+        assert_eq!(millis, u64::MAX.div_ceil(1_000).to_string(), "{design}");
+    }
+}
+
+#[test]
+fn a_consumer_reads_the_clock_only_if_the_author_allows_it() {
+    let design = "consumer feed, apply \"delete from seen\" \"where created_at < NOW()\"";
+    assert_refused(design, "clock");
+    let lenient = CONTROL.replace("'consumer feed'", "'consumer feed', allow_clock = true");
+    toml::from_str::<DesignControl>(&lenient).unwrap().read(design).unwrap();
 }
 
 #[test]

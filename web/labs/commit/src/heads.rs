@@ -12,7 +12,6 @@ use shardlab_ui::player::session::NodeId;
 
 use crate::picture::lock_summary;
 use crate::sequence::{Columns, MAX_NARROW_HEAD_WIDTH};
-use crate::wording::AccountNames;
 
 /// The lifelines that an idle bank shows at most.
 const MAX_IDLE_LIFELINES: usize = 6;
@@ -52,7 +51,6 @@ pub(crate) fn heads(
     bank: &BankView,
     nodes: &[Node],
     sequence: &SequenceView,
-    names: &AccountNames,
     width: f64,
 ) -> Vec<NodeBox> {
     let columns = Columns::new(sequence.lifelines.len(), width);
@@ -62,7 +60,7 @@ pub(crate) fn heads(
         if node.is_client {
             return Some(client_pill(node, inset(frame, 0.0, 3.0), &Note::default()));
         }
-        server_card(bank, nodes, names, &node.name, frame)
+        server_card(bank, nodes, &node.name, frame)
     });
     heads.collect()
 }
@@ -77,24 +75,14 @@ fn find<'n>(nodes: &'n [Node], replica: &BankNodeView) -> Option<&'n Node> {
 }
 
 /// The card for the group of which the node `name` is a member.
-fn server_card(
-    bank: &BankView,
-    nodes: &[Node],
-    names: &AccountNames,
-    name: &str,
-    mut frame: Rect,
-) -> Option<NodeBox> {
+fn server_card(bank: &BankView, nodes: &[Node], name: &str, mut frame: Rect) -> Option<NodeBox> {
     let replicas =
         groups(bank).find(|replicas| replicas.iter().any(|replica| replica.name == name))?;
     let leader = replicas.iter().find(|replica| replica.is_leader);
     let node = find(nodes, leader.or(replicas.first())?)?;
     let (mut tone, mut clauses) = (Tone::Neutral, Vec::new());
     if let Some(index) = bank.shards.iter().position(|shard| shard.nodes == *replicas) {
-        let owner = match &bank.shards[index].accounts[..] {
-            [only] => names.find(only.number),
-            _ => None,
-        };
-        clauses.push(owner.map_or_else(|| format!("Shard {}", index + 1), str::to_owned));
+        clauses.push(format!("Shard {}", index + 1));
         // Ordinary locks last for milliseconds, and would only flicker here.
         let locks = lock_summary(&bank.shards[index].accounts);
         if locks.tone == Tone::Fault {
@@ -105,7 +93,7 @@ fn server_card(
             let accounts = bank.shards[index].accounts.iter();
             match Vec::from_iter(accounts.filter(|account| account.in_doubt))[..] {
                 [only] if replicas.len() == 1 && frame.width >= MIN_WIDTH_FOR_TWO_CLAUSES => {
-                    clauses = vec![format!("{} locked", names.title(only.number))];
+                    clauses = vec![format!("Account {} locked", only.number)];
                 }
                 _ => clauses.push("in doubt".to_owned()),
             }
@@ -115,14 +103,8 @@ fn server_card(
         clauses.push(if leader.is_some() { "★ leader" } else { "no leader" }.to_owned());
     } else if clauses.is_empty() && name.ends_with("coordinator") && !node.is_down {
         // In Percolator, the primary row decides, and in a parallel commit the stored intents do.
-        clauses.push(
-            if matches!(bank.protocol, "percolator" | "parallel") {
-                "has no log"
-            } else {
-                "decides"
-            }
-            .to_owned(),
-        );
+        let keeps_log = !matches!(bank.protocol, "percolator" | "parallel");
+        clauses.push(if keeps_log { "decides" } else { "has no log" }.to_owned());
     }
     if node.fault().is_some() && node.title().len() > MAX_NAME_BESIDE_FAULT {
         // The fault takes the line of the caption.

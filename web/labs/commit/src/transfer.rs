@@ -19,7 +19,7 @@ use shardlab_ui::widgets::measure::use_element_size;
 use crate::heads::{add_idle_shards, heads, idle_sequence, shard_lifelines};
 use crate::picture::active_node;
 use crate::sequence::{Columns, diagram, min_height, without_pending_retries};
-use crate::wording::{AccountNames, bank_title, payment};
+use crate::wording::{bank_title, payment};
 use crate::{Bank, status};
 
 /// With more recent transfers than this, a bank counts as busy.
@@ -115,9 +115,7 @@ fn drawing(Bank { player, cluster, view: state, transfer, .. }: Bank) -> AnyView
         events.get().map(|events| diagram(&events, size.get())).unwrap_or_default()
     });
     let cards = Memo::new(move |_| match (state.get(), nodes.get(), events.get()) {
-        (Some(bank), nodes, Some(events)) => {
-            heads(&bank, &nodes, &events, &AccountNames::default(), size.get().width)
-        }
+        (Some(bank), nodes, Some(events)) => heads(&bank, &nodes, &events, size.get().width),
         _ => Vec::new(),
     });
     let is_narrow = move || {

@@ -3,8 +3,9 @@
 //! marked in both.
 //!
 //! Color always means a value, so replicas that disagree differ in color. On request, the columns
-//! show gossip instead, or a Merkle `tree` replaces the board.
+//! show gossip instead, or a Merkle `tree` or a diagram of `causality` replaces the board.
 
+mod causality;
 mod tree;
 
 use std::collections::BTreeSet;
@@ -30,7 +31,8 @@ const MAX_COUNTERS: usize = 4;
 const MAX_SIBLINGS: usize = 3;
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
-    replica_board(player, cluster, board, tree::merkle_inset(player, cluster))
+    let insets = (tree::merkle_inset(player, cluster), causality::causality_inset(player, cluster));
+    replica_board(player, cluster, board, insets.into_any())
 }
 
 /// Starts with a bare row for each node, and adds the columns that the step asks for.

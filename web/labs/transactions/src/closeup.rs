@@ -4,8 +4,10 @@
 //! clients have no statements to show, so a workload is drawn as its clients and attempts instead.
 
 mod arrows;
+mod cycle;
 mod frames;
-mod order;
+mod precedence;
+mod read_marks;
 mod rows;
 mod statements;
 mod sums;
@@ -54,18 +56,22 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     };
     let outcome =
         Memo::new(move |_| database.read().as_ref().and_then(verdict::verdict).unwrap_or_default());
-    let order = move || {
-        database.read().as_ref().filter(|_| highlights_part(player, "order")).and_then(order::order)
-    };
     let sums = move || {
-        let is_shown = shows_versions(player) || highlights_part(player, "sum");
+        let is_shown = shows(player, "versions") || highlights_part(player, "sum");
         database.read().as_ref().filter(|_| is_shown).and_then(|db| sums::sums(player, db))
+    };
+    let graph = move || {
+        database
+            .read()
+            .as_ref()
+            .filter(|_| shows(player, "graph"))
+            .and_then(|db| precedence::graph(player, db))
     };
     view! {
         <div class="txn-closeup" data-role="database-closeup">
             {move || database.read().as_ref().map(activity)}
+            {graph}
             {database_card(player, cluster, database, contention)}
-            {order}
             {sums}
             <p class=move || format!("txn-verdict {}", outcome.read().class)
                 data-evidence=move || highlights_part(player, "verdict")
@@ -77,8 +83,16 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     .into_any()
 }
 
-fn shows_versions(player: Player) -> bool {
-    CloseupOptions::parse(&player.text.read()).shows("versions")
+/// Whether the scenario asks for an optional part, as in `# closeup: show versions`.
+fn shows(player: Player, part: &str) -> bool {
+    CloseupOptions::parse(&player.text.read()).shows(part)
+}
+
+/// Whether to draw `part` of the bookkeeping of serializable snapshot isolation. The parts accompany
+/// the precedence graph, but only at the level that keeps them, and a lesson may hide each.
+fn shows_ssi_part(player: Player, db: &DatabaseView, part: &str) -> bool {
+    let uses_ssi = db.isolation == IsolationView { product: "postgres", level: "serializable" };
+    uses_ssi && shows(player, "graph") && !is_hidden(&player.text.read(), part)
 }
 
 fn name_colors(db: &DatabaseView) -> BTreeMap<String, String> {
@@ -121,7 +135,7 @@ fn database_card(
     };
     let counter = move || {
         let latest = rows::commit_number(
-            database.read().as_ref().filter(|_| shows_versions(player))?,
+            database.read().as_ref().filter(|_| shows(player, "versions"))?,
             |_| true,
         );
         Some(view! {
@@ -151,6 +165,7 @@ fn database_card(
     view! {
         <div class="closeup-card txn-database" class:down=is_down class:without-locks=move || hides("locks")
             class:without-history=move || hides("history") class:without-bars=move || hides("total")
+            class:without-snapshots=move || hides("snapshots") class:with-hours=move || shows(player, "hours")
         >
             <div class="txn-line">
                 <b data-pictogram="database">"Database"</b>
@@ -199,7 +214,23 @@ mod tests {
     fn the_waits_of_a_deadlock_form_a_cycle() {
         let steps = "a: write x = 1\nb: write y = 1\na: write y = 2\nb: write x = 2";
         let waits = waits::waits(&run("read-committed", steps), &[0, 1, 2, 3]);
-        assert_eq!(waits, [[2, 1], [3, 0]].map(|ends| waits::Wait { ends, is_in_deadlock: true }));
+        let state = waits::WaitState::Deadlocked;
+        assert_eq!(waits, [[2, 1], [3, 0]].map(|ends| waits::Wait { ends, state }));
+    }
+
+    #[test]
+    fn a_wait_finishes_when_the_holder_commits() {
+        let state = |steps: &str| waits::waits(&run("read-committed", steps), &[0, 1])[0].state;
+        let conflict = "a: write x = 1\nb: write x = 2";
+        assert_eq!(state(conflict), waits::WaitState::Blocked);
+        assert_eq!(state(&format!("{conflict}\na: commit")), waits::WaitState::Finished);
+    }
+
+    #[test]
+    fn a_search_misses_only_a_matching_insert() {
+        let db = run("serializable", "a: read where value = 9\nb: insert p = 8\nb: insert q = 9");
+        let arrows = arrows::missed_writes(&db, &[0, 1, 2]);
+        assert_eq!(Vec::from_iter(arrows.iter().map(|arrow| arrow.ends)), [[0, 2]]);
     }
 
     #[test]

@@ -1,7 +1,9 @@
 //! Logical shards and tenants as boxes inside their nodes, below the map that assigns them.
 //!
 //! A box keeps its ID when its owner changes, so it slides to the new node with its keys inside.
-//! That no key ever changes its box is the point of both schemes.
+//! Both schemes rebalance by reassigning whole boxes, and never move a key to another box. For
+//! example, if `ann` hashes to shard 2 and the map reassigns shard 2 to n3, the box slides to n3
+//! while the lookup of `ann` still yields 2.
 
 use std::collections::BTreeSet;
 
@@ -187,7 +189,8 @@ fn draw_nodes(
     let owned_by = |index: usize| {
         partitions.iter().filter(move |partition| partition.owner == map.nodes[index].id)
     };
-    let fullest = (0..columns.len()).map(|index| owned_by(index).map(size).sum::<usize>()).max();
+    let stack_size = |index: usize| owned_by(index).map(size).sum::<usize>();
+    let fullest = (0..columns.len()).map(stack_size).max();
     let total: usize = partitions.iter().map(size).sum();
     // The scale comes from the total, which a move does not change, so that boxes keep their height.
     // It leaves room for the fullest node that lessons usually have: three fifths of all keys if

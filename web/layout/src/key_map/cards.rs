@@ -30,6 +30,8 @@ const BARE_CARD_HEIGHT: f64 = 62.0;
 const MAX_STACKED_CARDS: usize = 18;
 /// The close-up's font is this much wider than the one that `text_width` assumes.
 const TEXT_SCALE: f64 = 1.25;
+/// The average width of a character in an amount such as `12 keys`.
+const AMOUNT_CHAR_WIDTH: f64 = 8.2;
 
 /// The frames of a card's parts.
 struct CardParts {
@@ -136,7 +138,7 @@ pub(super) fn draw_column(
     draw_card(scene, subject, index, frame, inner);
     let CardParts { amount: line, amount_class: class, contents, .. } = CardParts::new(inner);
     // Counting every digit as wide as the others makes similar nodes choose the same form.
-    let fits = |text: &&String| text.chars().count() as f64 * 8.2 <= line.width;
+    let fits = |text: &&String| text.chars().count() as f64 * AMOUNT_CHAR_WIDTH <= line.width;
     let text = amounts.iter().find(fits).or(amounts.last()).map_or("", String::as_str);
     let amount = Mark::new(format!("node {index:02} amount"), class, line, text);
     scene.marks.push(Mark { is_highlighted: subject.is_highlighted("shares"), ..amount });

@@ -1,9 +1,12 @@
 //! Lays out the close-up of key placement.
 //!
 //! The picture answers two questions. Its *diagram* shows how a key leads to a node, and differs by
-//! strategy: a ring, a line of ranges, a calculation or a map. Its *cards* show what each node stores as a result.
-//! A *chip* is a small box with the name of a key. With too many keys for chips, bars and dots take
-//! their place.
+//! strategy: a ring, a line of ranges, a calculation or a map. Its *cards* show what each node stores
+//! as a result. A *chip* is a small box with the name of a key. With too many keys for chips, bars
+//! and dots take their place.
+//!
+//! For example, under consistent hashing, the diagram has a chip for `ann` on an arc of n2, and n2's
+//! card has another. When n4 joins and takes that arc, the second chip moves to n4's card.
 //!
 //! Lengths assume a font of 16 pixels. The view scales the whole scene by [`Scene::zoom`].
 //!

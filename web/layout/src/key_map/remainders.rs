@@ -169,8 +169,11 @@ fn draw_bar(scene: &mut Scene, map: &KeyMap, index: usize, area: Rect) {
 fn draw_moves(scene: &mut Scene, subject: Subject<'_>, columns: &[Rect]) {
     let map = subject.map;
     let copies = map.keys.iter().flat_map(|key| &key.copies);
-    let routes =
-        copies.filter_map(|copy| Some((map.node_index(copy.source?)?, map.node_index(copy.node)?)));
+    let routes = copies.filter_map(|copy| {
+        let source = map.node_index(copy.source?)?;
+        let destination = map.node_index(copy.node)?;
+        Some((source, destination))
+    });
     let mut keys_by_route: BTreeMap<(usize, usize), u64> = BTreeMap::new();
     for route in routes {
         *keys_by_route.entry(route).or_default() += 1;

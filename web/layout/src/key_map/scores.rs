@@ -3,6 +3,7 @@
 //!
 //! A score is the hash of a key together with a node's name. A joining node thus adds a column and
 //! changes no other score, and the table shows that only the keys that it wins have to move.
+//! For example, a key that scores 35 on n1 and 87 on n2 stays on n2 unless a new node beats 87.
 
 use shardlab_placement_view::{KeyMap, PlacedKey};
 
@@ -21,7 +22,8 @@ const MAX_DECIMALS: u32 = 3;
 pub(super) fn can_explain(map: &KeyMap) -> bool {
     let is_won_by_owner = |key: &PlacedKey| {
         let members = map.nodes.iter().filter(|node| node.is_member);
-        members.max_by_key(|node| key.rendezvous_score(node)).map(|node| node.id) == key.primary()
+        let winner = members.max_by_key(|node| key.rendezvous_score(node));
+        winner.map(|node| node.id) == key.primary()
     };
     map.strategy == "rendezvous"
         && map.has_named_keys()

@@ -1,4 +1,8 @@
 //! The sentences around the picture: the strategy's rule above it, and the latest events below.
+//!
+//! A reader should not have to count chips to learn the outcome of a change, so a summary states it,
+//! as in "Moved in the last change: 3 of 12 keys". There is room for one sentence about the data, so
+//! lost keys take precedence over unavailable ones, and those over moved ones.
 
 use shardlab_placement_view::{KeyMap, KeyRequest, Scheme};
 

@@ -16,8 +16,11 @@ use crate::model::library::Step;
 pub(super) fn view(recap: Step) -> Option<AnyView> {
     let steps = Vec::from_iter(recap.siblings().filter(|step| !step.section().beats().is_empty()));
     let last = steps.len().checked_sub(1)?;
+    // The first step usually shows the problem, whereas the reader should remember the solution.
+    let key_step = recap.section().meta.key_step.as_ref();
+    let opening = steps.iter().position(|step| Some(&step.section().title) == key_step);
+    let position = RwSignal::new(opening.unwrap_or(last));
     let steps = StoredValue::new(steps);
-    let position = RwSignal::new(0);
     let step = move || steps.read_value()[position.get()];
     let is_first = Signal::derive(move || position.get() == 0);
     let is_last = Signal::derive(move || position.get() == last);

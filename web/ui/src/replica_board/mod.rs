@@ -22,8 +22,9 @@ use shardlab_runtime::client::display::LatestRequest;
 use shardlab_runtime::scenario::closeup::CloseupOptions;
 
 pub use losses::{LostMessage, lost_messages};
+pub use scene::{MAX_CLIENTS, client_hue};
 pub use track::{Bar, TimeAxis};
-pub use view::replica_board;
+pub use view::{replica_board, tiles, watch_board};
 
 use crate::player::Target;
 use crate::player::session::{NodeId, NodeSnapshot, Session, Snapshot};
@@ -33,7 +34,7 @@ use crate::views::display::short_name;
 pub const MAX_ROWS: usize = 7;
 
 /// Requests up to this time only prepare a lesson, by storing a first value or finding the leader.
-const SETUP_END_MICROS: u64 = 200_000;
+pub const SETUP_END_MICROS: u64 = 200_000;
 /// From this time on, the answered requests of the set-up are hidden.
 const STORY_START_MICROS: u64 = 290_000;
 

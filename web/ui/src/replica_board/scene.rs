@@ -20,7 +20,8 @@ use crate::player::Target;
 use crate::player::session::{NodeId, NodeSnapshot, PowerState, Role};
 use crate::views::display::clock_error_label;
 
-const MAX_CLIENTS: usize = 3;
+/// Further clients are not drawn.
+pub const MAX_CLIENTS: usize = 3;
 /// Terms and values take the first colors of the palette, so clients take later ones.
 const CLIENT_HUES: [&str; MAX_CLIENTS] = ["var(--node-5)", "var(--node-6)", "var(--node-4)"];
 const CUT_OFF: &str = "cut off";
@@ -268,7 +269,8 @@ fn client_answer(
 
 /// The color follows from a person's initial or a client's number, so Bob keeps his from one step to
 /// the next, whoever else takes part.
-fn client_hue(name: &str) -> &'static str {
+#[must_use]
+pub fn client_hue(name: &str) -> &'static str {
     let last_digit = name.bytes().rfind(u8::is_ascii_digit);
     let distinctive_byte = last_digit.or_else(|| name.bytes().next()).unwrap_or(0);
     CLIENT_HUES[usize::from(distinctive_byte) % CLIENT_HUES.len()]

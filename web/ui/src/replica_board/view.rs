@@ -33,7 +33,7 @@ pub fn replica_board(
     describe: fn(BoardContext<'_>) -> Board,
     inset: AnyView,
 ) -> AnyView {
-    let scene = watch_scene(player, cluster, describe);
+    let scene = watch_board(player, cluster, move |context| Scene::new(context, describe(context)));
     publish_message_labels(cluster, move || scene.read().board.message_labels.clone());
     publish_name_colors(move || name_colors(&scene.read()));
     let element = NodeRef::<leptos::html::Div>::new();
@@ -68,13 +68,12 @@ pub fn replica_board(
     .into_any()
 }
 
-/// Rebuilds the scene whenever the playhead moves, but only a few times a second while a long run
-/// plays.
-fn watch_scene(
+/// Calls `build` whenever the playhead moves, but only a few times a second while a long run plays.
+pub fn watch_board<T: PartialEq + Send + Sync + 'static>(
     player: Player,
     cluster: usize,
-    describe: fn(BoardContext<'_>) -> Board,
-) -> Memo<Scene> {
+    build: impl Fn(BoardContext<'_>) -> T + Send + Sync + 'static,
+) -> Memo<T> {
     let is_in_course = is_in_course();
     Memo::new(move |_| {
         unsubscribe_on_cleanup();
@@ -90,7 +89,7 @@ fn watch_scene(
                 options: &CloseupOptions::parse(session.text()),
                 is_in_course,
             };
-            Scene::new(context, describe(context))
+            build(context)
         })
     })
 }
@@ -113,7 +112,8 @@ fn name_colors(scene: &Scene) -> BTreeMap<String, String> {
     colors
 }
 
-fn tiles(items: impl Fn() -> Vec<Tile> + Send + 'static) -> AnyView {
+/// Draws a list of tiles, each with its parts nested inside.
+pub fn tiles(items: impl Fn() -> Vec<Tile> + Send + 'static) -> AnyView {
     positional_list(items, tile)
 }
 

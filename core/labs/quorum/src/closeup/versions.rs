@@ -46,7 +46,8 @@ impl VersionedValue {
 #[derive(Default)]
 pub(super) struct SentWrites<'t> {
     by_dot: BTreeMap<(Actor, u64), &'t PutRequest>,
-    latest: BTreeMap<NodeId, &'t PutRequest>,
+    /// By the client and its number for the operation.
+    by_operation: BTreeMap<(NodeId, u32), &'t PutRequest>,
     clients: BTreeMap<Actor, NodeId>,
 }
 
@@ -66,7 +67,7 @@ impl<'t> SentWrites<'t> {
                 && let Some(Message::Put(put)) = message.get::<Process>()
             {
                 writes.by_dot.insert((put.dot.actor, put.dot.counter), put.as_ref());
-                writes.latest.insert(event.node, put.as_ref());
+                writes.by_operation.insert((event.node, put.op), put.as_ref());
                 writes.clients.insert(put.dot.actor, event.node);
             }
         }
@@ -83,9 +84,9 @@ impl<'t> SentWrites<'t> {
         cells.values().iter().map(describe).collect()
     }
 
-    /// `None` unless `op` is the client's latest write.
+    /// `None` unless `op` is a recent write of the client.
     pub(super) fn written_by(&self, client: NodeId, op: u32) -> Option<VersionedValue> {
-        let put = self.latest.get(&client).filter(|put| put.op == op)?;
+        let put = self.by_operation.get(&(client, op))?;
         Some(self.describe(put.dot, &put.cell, Some(&put.context)))
     }
 

@@ -16,12 +16,11 @@ pub(super) fn name(nodes: Nodes<'_>, node: NodeId) -> String {
     nodes.node_table().name(node).rsplit('.').next().unwrap_or_default().into()
 }
 
-/// A generated value has no contents, so its stamp stands for it, as in `#17`.
+/// A tombstone is called by its name, because replicas store and repair it like any other value.
 pub(super) fn value(value: &Value) -> String {
     match value {
-        Value::Filler { stamp, .. } => format!("#{stamp}"),
         Value::Tombstone => "tombstone".into(),
-        Value::Text(_) => value.format(),
+        Value::Text(_) | Value::Filler { .. } => value.short_label(),
     }
 }
 

@@ -21,6 +21,7 @@ use shardlab_runtime::client::{ClientEvent, Invocation, Op, OpKind, Outcome};
 use shardlab_runtime::lab::{self, ClusterView, TraceEvent};
 use shardlab_runtime::session::Session;
 use shardlab_sim::{Event, SimEventKind};
+use shardlab_storage::Value;
 
 /// Bounds the work per view. Older events are ignored.
 const MAX_SCANNED_EVENTS: u32 = 10_000;
@@ -141,7 +142,7 @@ impl<'t> RecentEvents<'t> {
             self.last_invocation_seq = event.seq;
             self.has_appends |= invocation.kind == OpKind::Append;
             if self.written_values.len() < MAX_LISTED_VALUES
-                && let Some(value) = invocation.value.as_ref().map(wording::value)
+                && let Some(value) = invocation.value.as_ref().map(Value::short_label)
                 && !self.written_values.contains(&value)
             {
                 self.written_values.push(value);

@@ -12,30 +12,17 @@ use shardlab_runtime::client::display::format_outcome;
 use shardlab_runtime::client::{Op, OpKind, Outcome};
 use shardlab_storage::Value;
 
-/// Appends make a value grow for as long as the run lasts, so a label shows only its end.
-const MAX_VALUE_CHARS: usize = 24;
-
-pub(super) fn value(value: &Value) -> String {
-    match value {
-        Value::Filler { stamp, .. } => format!("#{stamp}"),
-        Value::Text(text) => match text.char_indices().nth_back(MAX_VALUE_CHARS - 1) {
-            Some((start, _)) if start > 0 => format!("…{}", &text[start..]),
-            _ => value.format(),
-        },
-        Value::Tombstone => value.format(),
-    }
-}
-
 fn command(op: &Op) -> String {
     let key = op.key.text();
-    let new = op.value.as_ref().map(value).unwrap_or_default();
+    let new = op.value.as_ref().map(Value::short_label).unwrap_or_default();
     match op.kind {
         OpKind::Get => format!("read {key}"),
         OpKind::Put => format!("{key} = {new}"),
         OpKind::Delete => format!("delete {key}"),
         OpKind::Append => format!("{key} += {new}"),
         OpKind::Cas => {
-            format!("{key} = {new} if {}", op.expected.as_ref().map(value).unwrap_or_default())
+            let expected = op.expected.as_ref().map(Value::short_label).unwrap_or_default();
+            format!("{key} = {new} if {expected}")
         }
         OpKind::Scan(_) => format!("scan from {key}"),
     }
@@ -47,10 +34,10 @@ pub(super) fn request(op: &Op) -> String {
 
 pub(super) fn answer(outcome: &Outcome) -> String {
     match outcome {
-        Outcome::Found(item) => format!("{} = {}", item.key.text(), value(&item.value)),
+        Outcome::Found(item) => format!("{} = {}", item.key.text(), item.value.short_label()),
         Outcome::Absent => "no value".into(),
         Outcome::Written(_) => "done".into(),
-        Outcome::CasMismatch(found) => format!("no, it is {}", value(found)),
+        Outcome::CasMismatch(found) => format!("no, it is {}", found.short_label()),
         _ => format_outcome(outcome),
     }
 }

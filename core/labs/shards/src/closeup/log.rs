@@ -31,7 +31,7 @@ pub struct LogEntryView {
 pub(super) fn recent_entries(node: &Node<ShardsApp>, group: GroupId) -> Vec<LogEntryView> {
     let log = node.log();
     let search_start = Index(log.last().index.0.saturating_sub(MAX_SEARCHED_ENTRIES));
-    let searched = log.iter_from(search_start.max(log.base().index.next()));
+    let searched = log.iter_from(search_start);
     let mut entries = Vec::from_iter(searched.filter_map(|IndexedEntry { index, entry }| {
         let EntryData::Command(command) = &entry.data else { return None };
         Some(LogEntryView {

@@ -6,6 +6,9 @@
 //!
 //! For example, the decision first appears on the leader alone, and counts once a second of three
 //! members has it. If the leader then crashes, the crown moves to a member that has a copy.
+//!
+//! Once every shard has acknowledged the decision, log compaction may discard it. Such a member is
+//! labelled differently from one that never had the decision.
 
 use leptos::prelude::*;
 use shardlab_lab_commit::closeup::evidence::{DecisionCopy, decision_copies};
@@ -24,12 +27,9 @@ pub(super) fn coordinator_group(scene: Scene) -> Option<AnyView> {
     let bank = bank.get().filter(|bank| bank.protocol == "two-phase")?;
     let group =
         bank.control_groups.first().filter(|group| (2..=MAX_REPLICAS).contains(&group.len()))?;
-    let copies = transfer
-        .get()
-        .and_then(|transfer| {
-            player.read(|session| decision_copies(session, cluster, &transfer.name))
-        })
-        .unwrap_or_default();
+    let find_copies = |name: &str| player.read(|session| decision_copies(session, cluster, name));
+    // Before the first transfer, no member has a decision.
+    let copies = transfer.get().and_then(|shown| find_copies(&shown.name)).unwrap_or_default();
     let on_disk = copies.values().filter(|copy| **copy == DecisionCopy::OnDisk).count();
     let count =
         (on_disk > 0).then(|| format!("The decision is on {on_disk} of {} disks", group.len()));

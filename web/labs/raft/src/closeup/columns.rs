@@ -17,9 +17,13 @@ const LIMIT_PERCENT: f64 = 60.0;
 /// A column that appears only if the group gives it something to show.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum Column {
+    /// The keys and values that result from the entries that the replica has applied.
     Data,
+    /// The members that vote, according to the latest membership entry in the replica's log.
     Voters,
+    /// The latest applied request of each client.
     Sessions,
+    /// The time since the replica was known to be up to date, which bounded staleness limits.
     Age { limit_micros: u64 },
 }
 
@@ -49,7 +53,8 @@ impl Column {
 fn applied_state(row: Row<'_>) -> Tile {
     let state = &row.details.state;
     let lines = Vec::from_iter(state.iter().map(|(key, value)| format!("{key} = {value}")));
-    let caption = match row.replica.key_count.saturating_sub(lines.len() as u64) {
+    let unlisted_keys = row.replica.key_count.saturating_sub(lines.len() as u64);
+    let caption = match unlisted_keys {
         _ if row.state == ReplicaState::Crashed => "down".to_owned(),
         0 if lines.is_empty() => "empty".to_owned(),
         0 => String::new(),
@@ -63,7 +68,8 @@ fn applied_state(row: Row<'_>) -> Tile {
     Tile { hue, ..Tile::new(look, lines.join("\n")) }.caption(caption).highlight(is_highlighted)
 }
 
-/// One list of voters or, during joint consensus, the old and the new one.
+/// One list of voters or, during joint consensus, the old and the new one. A decision then needs a
+/// majority of each, so the two are counted separately.
 fn voters(row: Row<'_>) -> Tile {
     let (old, new) = (&row.replica.outgoing_voters, &row.replica.voters);
     let parts = if row.state == ReplicaState::Crashed || new.is_empty() {

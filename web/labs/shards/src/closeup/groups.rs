@@ -75,8 +75,14 @@ fn replica(
     let mark = is_leader && highlights_part(player, "leaders");
     let role = if is_leader { "leader" } else { "follower" };
     let running = group.replicas.iter().find(|replica| replica.machine == *machine);
-    // A crashed machine has no state to read, so the group's shards mark its place.
-    let copies = running.map_or(&group.shards, |replica| &replica.shards);
+    // A crashed machine has no state to read. The group's shards mark its place, but without their
+    // keys, which may have been written since the crash.
+    let placeholder =
+        |copy: &ShardCopy| ShardCopy { rows: Vec::new(), omitted_keys: 0, ..copy.clone() };
+    let copies: Vec<ShardCopy> = match running {
+        Some(replica) => replica.shards.clone(),
+        None => group.shards.iter().map(placeholder).collect(),
+    };
     let copies = copies.iter().map(|copy| shard(player, copy, short_name(machine), store, style));
     view! {
         <div class="kv-replica" data-replica=role data-evidence=mark>

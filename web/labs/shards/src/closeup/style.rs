@@ -26,7 +26,9 @@ impl Vocabulary {
             Self::MongoDb => format!("Chunk {shard}"),
             Self::Vitess => {
                 let entry = store.map.entries.iter().find(|entry| entry.shard == shard);
-                entry.and_then(|entry| entry.bounds.clone()).unwrap_or_default()
+                // A range that the latest map no longer lists has only its number.
+                let bounds = entry.and_then(|entry| entry.bounds.clone());
+                bounds.unwrap_or_else(|| format!("Range {shard}"))
             }
         }
     }

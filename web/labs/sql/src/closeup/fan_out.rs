@@ -50,16 +50,29 @@ impl Query {
     }
 }
 
+/// A run that is too long for a journal would seem to have no late replies, so its rows are drawn.
 pub(super) fn picture(player: Player, cluster: usize) -> AnyView {
-    let journal =
-        player.watch_whole_run(move |session| Journal::of(session, cluster).unwrap_or_default());
-    let whole_run = Memo::new(move |_| {
-        let journal = journal.read();
-        let statements =
-            journal.statements.iter().filter(|statement| statement.client != SETUP_CLIENT);
-        let queries = statements.filter_map(|statement| Query::of(&journal, statement));
-        queries.take(MAX_QUERIES).collect::<Vec<_>>()
-    });
+    let journal = player.watch_whole_run(move |session| Journal::of(session, cluster));
+    let has_journal = Memo::new(move |_| journal.read().is_some());
+    let choose = move || {
+        if has_journal.get() {
+            untrack(|| timing(player, journal))
+        } else {
+            untrack(|| super::rows_picture(player, cluster))
+        }
+    };
+    choose.into_any()
+}
+
+/// The first scripted queries of the run, apart from its set-up.
+fn first_queries(journal: &Journal) -> Vec<Query> {
+    let statements = journal.statements.iter().filter(|statement| statement.client != SETUP_CLIENT);
+    statements.filter_map(|statement| Query::of(journal, statement)).take(MAX_QUERIES).collect()
+}
+
+fn timing(player: Player, journal: Memo<Option<Journal>>) -> AnyView {
+    let whole_run: Memo<Vec<Query>> =
+        Memo::new(move |_| journal.read().as_ref().map(first_queries).unwrap_or_default());
     let now = player.watch_sampled(|session| session.now().0);
     let queries = Memo::new(move |_| {
         unsubscribe_on_cleanup();
@@ -93,8 +106,9 @@ fn totals(player: Player, queries: &[Query]) -> Vec<AnyView> {
 fn total(player: Player, part: &str, pictogram: &'static str, times: &[u64]) -> AnyView {
     let late_count = times.iter().filter(|time| **time > LATE_MICROS).count();
     let percent = (100.0 * late_count as f64 / times.len().max(1) as f64).round();
-    let (share, counts) =
-        (format!("{percent}% late"), format!("{late_count} of {} {part}", times.len()));
+    let share = format!("{percent}% late");
+    let limit = unit::time(LATE_MICROS as f64);
+    let counts = format!("{late_count} of {} {part} took over {limit}", times.len());
     view! {
         <p data-pictogram=pictogram data-evidence=highlights_part(player, part)>
             <b>{share}</b><span>{counts}</span>

@@ -4,10 +4,13 @@
 //! row that only the primary has waits in the stream. After a promotion, that row is lost if the
 //! old primary is down. If both machines run and disagree about a key, its rows are in conflict.
 //!
+//! For example, the primary confirms Ann's booking and crashes while the row is still in the stream.
+//! The monitor's probes go unanswered, it promotes the standby, and Ann's row is marked as lost.
+//!
 //! The simulator keeps a standby as a second table on another shard. The diagram expects the source
 //! on shard 0 and the copy on shard 1, and draws them as one table on two machines. The first column
-//! is the key. The stream holds the primary's committed rows that the standby does not have,
-//! or has in an older version.
+//! is the key. The stream holds the primary's committed rows that the standby does not have, or has
+//! in an older version.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, GridRow, RowState, SETUP_CLIENT};
@@ -15,7 +18,7 @@ use shardlab_lab_sql::inspect::journal::{Cells, Exchange, ExchangeKind, Journal}
 use shardlab_ui::closeup::marks::highlights_node;
 use shardlab_ui::player::session::PowerState;
 
-use super::{Scene, clients, column_names, describe_state, grids, millis, percent};
+use super::{RowStyle, Scene, clients, column_names, describe_state, grids, millis, percent};
 
 const PRIMARY: usize = 0;
 const STANDBY: usize = 1;
@@ -68,8 +71,9 @@ fn is_synchronous(journal: &Journal) -> bool {
     };
     writes(PRIMARY).all(|write| {
         let Some(end) = journal.transaction_end(write) else { return false };
-        journal.is_committed(write) != Some(true)
-            || writes(STANDBY).any(|copy| journal.transaction_end(copy) == Some(end))
+        let has_committed = journal.is_committed(write) == Some(true);
+        // Two writes belong to one transaction if the same statement ends it.
+        !has_committed || writes(STANDBY).any(|copy| journal.transaction_end(copy) == Some(end))
     })
 }
 
@@ -131,6 +135,7 @@ pub(super) fn draw(scene: Scene<'_>) -> AnyView {
 /// the primary wears a crown, so split brain shows as two crowns.
 fn machine(scene: Scene<'_>, own: &Machine, other: &Machine) -> AnyView {
     let is_promoted = scene.has_passed(scene.journal.promoted_at);
+    let has_split_brain = is_promoted && !own.is_down() && !other.is_down();
     let role = match own.shard {
         STANDBY if !is_promoted => "Standby",
         PRIMARY if is_promoted && own.is_down() => "Old primary",
@@ -142,14 +147,12 @@ fn machine(scene: Scene<'_>, own: &Machine, other: &Machine) -> AnyView {
         PowerState::Down => "down",
     };
     let row = |row: &GridRow| {
-        let (look, note) = match other.find(&row.cells) {
-            Some(twin)
-                if is_promoted && twin.cells != row.cells && !own.is_down() && !other.is_down() =>
-            {
-                ("fault", "conflict")
+        let RowStyle { look, note } = match other.find(&row.cells) {
+            Some(twin) if has_split_brain && twin.cells != row.cells => {
+                RowStyle { look: "fault", note: "conflict" }
             }
-            None if is_promoted && own.is_down() => ("lost", "lost"),
-            _ if own.is_down() => ("ghost", ""),
+            None if is_promoted && own.is_down() => RowStyle { look: "lost", note: "lost" },
+            _ if own.is_down() => RowStyle { look: "ghost", note: "" },
             _ => describe_state(&row.state),
         };
         scene.row(&row.cells, look, note)

@@ -2,7 +2,8 @@
 //!
 //! Writers learn of a new index at different times, and one that acts on an old state can corrupt
 //! it. The diagram therefore shows both the job's present state and the state that each client
-//! sees.
+//! sees. For example, if one writer already adds entries while another has yet to hear of the
+//! index, the second may delete Ann's row and leave her entry behind as an orphan.
 //!
 //! Shards do not matter here, so their rows are merged. Rows and entries are matched by the name that
 //! both contain, which makes a missing or an orphaned entry a visible gap in a line.
@@ -14,7 +15,8 @@ use shardlab_lab_sql::inspect::closeup::{CloseupView, GridRow, RowState};
 use shardlab_lab_sql::inspect::journal::{Cells, ExchangeKind, Journal};
 
 use super::{
-    Scene, clients, column_names, describe_state, grids, is_name, row_color, shows_every_row,
+    RowStyle, Scene, clients, column_names, describe_state, grids, is_name, row_color,
+    shows_every_row,
 };
 
 /// Positions among a shard's grids.
@@ -156,7 +158,7 @@ fn line(scene: Scene<'_>, name: &str) -> AnyView {
         if entry.state == RowState::Committed && is_settled && !is_matched {
             scene.row(&entry.cells, "fault", "orphan")
         } else {
-            scene.row(&entry.cells, describe_state(&entry.state).0, "")
+            scene.row(&entry.cells, describe_state(&entry.state).look, "")
         }
     };
     let mut entries: Vec<_> = rows(scene.stored, INDEX).filter(is_own).map(draw_entry).collect();
@@ -167,7 +169,7 @@ fn line(scene: Scene<'_>, name: &str) -> AnyView {
     }
     let left = match row {
         Some(row) => {
-            let (look, note) = describe_state(&row.state);
+            let RowStyle { look, note } = describe_state(&row.state);
             scene.row(&row.cells, look, note)
         }
         None => scene.row(&[], "empty", "deleted"),

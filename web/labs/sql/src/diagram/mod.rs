@@ -5,7 +5,8 @@
 //! stream. Their scenarios ask for a diagram instead, as in `# closeup: show failover`.
 //!
 //! A diagram makes assumptions, such as that every row is visible. If the run breaks one, the diagram
-//! would mislead, so the close-up is drawn after all.
+//! would mislead, so the close-up is drawn after all. For example, the index build marks a row
+//! without an entry as a fault, which would be wrong if the entry had merely been left out.
 //!
 //! A diagram has two sources. The [`CloseupView`] holds the rows that are stored at the playhead.
 //! The [`Journal`] lists the statements and shard calls of the whole run, including future ones, so
@@ -29,6 +30,7 @@ use shardlab_lab_sql::inspect::journal::Journal;
 use shardlab_lab_sql::inspect::region_latency;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::closeup::{CloseupOptions, publish_message_labels, publish_name_colors};
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, Target};
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
@@ -61,7 +63,8 @@ impl Mechanism {
     /// Whether the diagram would tell the truth about the run at the moment `now`.
     fn fits(self, journal: &Journal, stored: &CloseupView, now: u64) -> bool {
         // Before the set-up, there is nothing to misrepresent.
-        if journal.statements.first().is_none_or(|first| first.ended_at.is_none_or(|at| now < at)) {
+        let set_up_at = journal.statements.first().and_then(|first| first.ended_at);
+        if set_up_at.is_none_or(|moment| now < moment) {
             return true;
         }
         let fits = match self {
@@ -170,17 +173,15 @@ pub(crate) fn picture(player: Player, cluster: usize) -> AnyView {
 /// Switches between the diagram and the close-up, since a run may outgrow its diagram halfway.
 fn diagram_if_it_fits(player: Player, cluster: usize, mechanism: Mechanism) -> AnyView {
     let journal = player.watch_whole_run(move |session| Journal::of(session, cluster));
-    let sample = player.watch_sampled(move |session| {
-        (closeup_view(session, cluster, None).unwrap_or_default(), session.now().0)
-    });
+    let stored = player.watch_sampled(move |session| stored_rows(session, cluster));
+    let sampled_at = player.watch_sampled(|session| session.now().0);
     let fits = Memo::new(move |_| {
-        let (journal, sample) = (journal.read(), sample.read());
-        let (stored, now) = &*sample;
-        journal.as_ref().is_some_and(|journal| mechanism.fits(journal, stored, *now))
+        let (journal, stored, now) = (journal.read(), stored.read(), sampled_at.get());
+        journal.as_ref().is_some_and(|journal| mechanism.fits(journal, &stored, now))
     });
     let choose = move || {
         if fits.get() {
-            return untrack(|| diagram(player, cluster, mechanism, journal, sample));
+            return untrack(|| diagram(player, cluster, mechanism, journal, stored));
         }
         let rows = untrack(|| crate::closeup::picture(player, cluster));
         view! { {rows}<p class="diagram-unfit">"The diagram does not fit this run, so its rows are shown."</p> }
@@ -189,13 +190,23 @@ fn diagram_if_it_fits(player: Player, cluster: usize, mechanism: Mechanism) -> A
     choose.into_any()
 }
 
-/// `sample` holds the stored rows, and the time at which they were read.
+/// The rows at the playhead. The close-up also lists the entries that an asynchronous index still
+/// lacks. They are removed, because a diagram takes every row of a grid to be stored.
+fn stored_rows(session: &Session, cluster: usize) -> CloseupView {
+    let mut stored = closeup_view(session, cluster, None).unwrap_or_default();
+    for grid in stored.shards.iter_mut().flat_map(|card| card.tables.iter_mut().flatten()) {
+        grid.rows.retain(|row| row.state != RowState::Pending);
+    }
+    stored
+}
+
+/// Redraws the mechanism in every frame, so that its messages move smoothly.
 fn diagram(
     player: Player,
     cluster: usize,
     mechanism: Mechanism,
     journal: Memo<Option<Journal>>,
-    sample: Memo<(CloseupView, u64)>,
+    stored: Memo<CloseupView>,
 ) -> AnyView {
     let facts = Memo::new(move |_| journal.read().as_ref().map(Facts::of).unwrap_or_default());
     let latency =
@@ -210,13 +221,13 @@ fn diagram(
         unsubscribe_on_cleanup();
         let now = player.render_time();
         let (scenario, journal) = (player.text.read(), journal.read());
-        let (sample, facts) = (sample.read(), facts.read());
+        let (stored, facts) = (stored.read(), facts.read());
         let options = &CloseupOptions::parse(&scenario);
         let scene = Scene {
             player,
             options,
             journal: journal.as_ref()?,
-            stored: &sample.0,
+            stored: &stored,
             facts: &facts,
             now,
         };
@@ -247,12 +258,20 @@ fn row_color(cells: &[String]) -> String {
     name.map_or_else(|| hue(None), |name| name_color(name))
 }
 
-/// The look and the note of a stored row about which a diagram has nothing else to say.
-fn describe_state(state: &RowState) -> (&'static str, &'static str) {
+/// The style of a row, with the words that explain it. See [`Scene::row`].
+struct RowStyle {
+    look: &'static str,
+    note: &'static str,
+}
+
+/// The style of a stored row about which a diagram has nothing else to say.
+fn describe_state(state: &RowState) -> RowStyle {
     match state {
-        RowState::UncommittedWrite | RowState::UncommittedDelete => ("pending", "uncommitted"),
-        RowState::LockedBy(_) => ("plain", "locked"),
-        _ => ("plain", ""),
+        RowState::UncommittedWrite | RowState::UncommittedDelete => {
+            RowStyle { look: "pending", note: "uncommitted" }
+        }
+        RowState::LockedBy(_) => RowStyle { look: "plain", note: "locked" },
+        _ => RowStyle { look: "plain", note: "" },
     }
 }
 

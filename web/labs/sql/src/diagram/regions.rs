@@ -2,7 +2,8 @@
 //!
 //! Latency and data residency both depend on what crosses the ocean. The diagram is therefore a
 //! map, on which the latest statement's messages travel as envelopes, together with the rows that
-//! they return. Bars below the map compare how long the clients waited.
+//! they return. Bars below the map compare how long the clients waited. For example, if a crossing
+//! takes 40 ms, a read of the other region's shard takes at least 80 ms longer than a local one.
 //!
 //! Shard 0 is on the left and shard 1 on the right. A client such as `ann-eu` uses the gateway of
 //! the region that its suffix names. Under a `residency` rule, a row that names one region and is
@@ -71,7 +72,7 @@ fn land(scene: Scene<'_>, side: usize, current: Option<&Request<'_>>) -> AnyView
         other => other,
     };
     let row = |row: &GridRow| {
-        let look = describe_state(&row.state).0;
+        let look = describe_state(&row.state).look;
         if is_abroad(scene, &row.cells, side) {
             scene.row(&row.cells, "fault", "abroad")
         } else {
@@ -113,12 +114,13 @@ fn routes(scene: Scene<'_>, request: &Request<'_>) -> AnyView {
     let route = |side: usize| {
         let latest = calls.iter().rfind(|call| call.shard == side)?;
         let line = format!("M{0} 100C{0} 0 {1} 100 {1} 0", 100 * home, 100 * side);
-        let packet = in_flight(scene, latest).map(|(rows, progress)| {
+        let packet = in_flight(scene, latest).map(|Packet { rows, position }| {
             let (start, end) = (home as f64, side as f64);
-            let across = cubic_bezier([start, start, end, end], progress);
-            let height = cubic_bezier([0.0, 1.0, 0.0, 1.0], progress);
+            let across = cubic_bezier([start, start, end, end], position);
+            let height = cubic_bezier([0.0, 1.0, 0.0, 1.0], position);
             let look = |cells: &Cells| {
-                let is_leaking = side != home && SIDES.iter().any(|side| is_abroad(scene, cells, *side));
+                let has_home_region = SIDES.iter().any(|other| is_abroad(scene, cells, *other));
+                let is_leaking = side != home && has_home_region;
                 if is_leaking { "fault" } else { "flying" }
             };
             let is_request = !scene.has_passed(latest.served_at);
@@ -153,13 +155,21 @@ fn cubic_bezier(controls: [f64; 4], progress: f64) -> f64 {
     controls.into_iter().zip(weights).map(|(control, weight)| control * weight).sum()
 }
 
-/// The rows of a reply in flight, and the message's position from 0 at the gateway to 1 at the shard.
-fn in_flight<'e>(scene: Scene<'_>, call: &'e Exchange) -> Option<(&'e [Cells], f64)> {
+/// A request or a reply on its way between a gateway and a shard.
+struct Packet<'e> {
+    /// Only a reply shows its rows.
+    rows: &'e [Cells],
+    /// From 0 at the gateway to 1 at the shard.
+    position: f64,
+}
+
+/// The message of `call` that is travelling at the playhead, if any.
+fn in_flight<'e>(scene: Scene<'_>, call: &'e Exchange) -> Option<Packet<'e>> {
     if let Some(progress) = scene.progress(call.sent_at, call.served_at) {
-        return Some((&[], progress));
+        return Some(Packet { rows: &[], position: progress });
     }
     let progress = scene.progress(call.served_at?, call.answered_at)?;
-    Some((&call.reply_rows[..], 1.0 - progress))
+    Some(Packet { rows: &call.reply_rows, position: 1.0 - progress })
 }
 
 /// A bar for each client's latest statement, which grows while the client waits.

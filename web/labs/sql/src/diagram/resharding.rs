@@ -4,6 +4,9 @@
 //! original. Drawing both layouts side by side shows when a copy is out of date. The journal
 //! already knows where each row will go, so every place is reserved from the start.
 //!
+//! For example, Ann's order is copied and then updated. The update waits in the change feed, and the
+//! two sides differ until the job replays it. A cut-over before that moment would lose the update.
+//!
 //! An arrow leads from each original to its copy. The phases are above, the change feed and the
 //! checksums are below, and the write barrier stands between the clients and the originals. The
 //! diagram expects one table whose first column identifies a row, filled by the set-up client.
@@ -167,7 +170,7 @@ fn journey(scene: Scene<'_>, slots: &Slots<'_>, position: usize, has_begun: bool
         view! { <div class="reshard-slot" style=("--slot", format!("{slot:.3}")) style=("--across", format!("{across:.3}"))>{row}</div> }
     };
     let original = match route.stored(scene, route.from) {
-        Some(row) if !has_switched => scene.row(&row.cells, describe_state(&row.state).0, ""),
+        Some(row) if !has_switched => scene.row(&row.cells, describe_state(&row.state).look, ""),
         _ => scene.row(&last_original(scene, route), "ghost", ""),
     };
     let copy = has_begun.then(|| match route.stored(scene, route.to) {
@@ -179,7 +182,7 @@ fn journey(scene: Scene<'_>, slots: &Slots<'_>, position: usize, has_begun: bool
         Some(_) => scene.row(&[], "empty", "stays"),
         None => scene.row(&[], "empty", ""),
     });
-    let flight = in_flight(scene, route).map(|(cells, progress)| {
+    let flight = in_flight(scene, route).map(|Trip { cells, progress }| {
         place(left + (right - left) * progress, progress, scene.row(&cells, "flying", ""))
     });
     let curve = format!("M0 {0} C50 {0} 50 {1} 100 {1}", left + 0.5, right + 0.5);
@@ -195,14 +198,22 @@ fn journey(scene: Scene<'_>, slots: &Slots<'_>, position: usize, has_begun: bool
     .into_any()
 }
 
-/// A trip begins when the original is read, and ends when the copy is stored.
-fn in_flight(scene: Scene<'_>, route: &Route) -> Option<(Cells, f64)> {
+/// A version of a row on its way from the original to the copy.
+struct Trip {
+    cells: Cells,
+    /// From 0 when the original is read to 1 when the copy is stored.
+    progress: f64,
+}
+
+/// The row's trip at the playhead. An import carries what the latest read before it had returned.
+fn in_flight(scene: Scene<'_>, route: &Route) -> Option<Trip> {
     scene.journal.exchanges_of(ExchangeKind::Import).find_map(|import| {
         let cells = import.request_rows.iter().find(|cells| route.is_row(cells))?;
         let mut reads = scene.journal.exchanges.iter();
         let read =
             reads.rfind(|read| read.sent_at < import.sent_at && read.reply_rows.contains(cells))?;
-        Some((without_row_id(cells), scene.progress(read.served_at?, import.served_at)?))
+        let progress = scene.progress(read.served_at?, import.served_at)?;
+        Some(Trip { cells: without_row_id(cells), progress })
     })
 }
 

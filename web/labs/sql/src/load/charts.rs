@@ -1,4 +1,8 @@
-//! The charts of throughput and latency. Their scale covers the whole run, so that it holds still.
+//! The charts of throughput and latency.
+//!
+//! The lines grow with the playhead, and an axis that grew with them would make a steady load seem
+//! to fall. The scale therefore covers the whole run from the start, up to a round number. For
+//! example, if the throughput will peak at 100 requests per second, the axis ends at 120.
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::load::{Chart, Line, Point, Quantity};
@@ -50,6 +54,7 @@ impl Scale {
             let y = 100.0 - self.height_percent(point.value);
             format!("{:.1},{y:.1}", self.x_percent(point.at))
         };
+        // A moment without a value interrupts the line, which divides it into runs of points.
         let runs = line.points.split(|point| point.value.is_none()).filter(|run| !run.is_empty());
         let subpath = |run: &[Point]| Vec::from_iter(run.iter().map(coordinates)).join(" ");
         Vec::from_iter(runs.map(|run| format!("M{}h0", subpath(run)))).concat()

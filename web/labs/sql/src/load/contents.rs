@@ -66,8 +66,7 @@ fn cache(player: Player, entries: &[Tile], is_leased: bool) -> AnyView {
     .into_any()
 }
 
-/// A stored row or a cache entry. Only an entry expires, and a shrinking bar shows its time to
-/// live.
+/// A stored row or a cache entry. Only an entry expires, so only it has a bar for its time to live.
 fn tile(player: Player, tile: &Tile) -> AnyView {
     let is_highlighted = if tile.expiry.is_some() {
         highlights_part(player, "cache")

@@ -3,7 +3,8 @@
 //! Overload is easier to see as a pile than as a number. The clients stand at the top, and a stream
 //! runs down to each machine, as wide and as densely dotted as its rate. Requests that the machine
 //! has yet to serve pile up at the end of its stream, one dot each. A ring around the machine's
-//! pictogram shows its utilization.
+//! pictogram shows its utilization. For example, a machine that is sent 60 requests per second and
+//! serves 50 has a full ring, and its pile grows by ten dots each second.
 //!
 //! The machines of a tier have columns of equal width, so a stream's curve follows from the
 //! column's position and nothing has to be measured in the browser.

@@ -1,5 +1,10 @@
 //! The load picture: how much work reaches each machine, and what the clients get back.
 //!
+//! Under a workload, single rows and messages pass too quickly to follow. This picture therefore
+//! draws rates: the machines show the last moments before the playhead, and the charts show the run
+//! so far. For example, a hot shard appears as one wide stream with a growing queue, while the
+//! latency curve climbs and the other machines stay idle.
+//!
 //! `machines` draws the cluster, `contents` what its machines hold, and `charts` its history.
 //! `messages` draws single requests, for a scenario that hides the rates.
 //! `docs/course/load.md` describes the picture for authors.
@@ -10,8 +15,7 @@ mod machines;
 mod messages;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::load::Conversation;
-use shardlab_lab_sql::inspect::load::{load_charts, load_view};
+use shardlab_lab_sql::inspect::load::{Conversation, load_charts, load_view};
 use shardlab_ui::closeup::{is_hidden, publish_message_labels};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;

@@ -3,11 +3,16 @@
 //! The checker considers only committed transactions, whereas serializable snapshot isolation
 //! notices a read-write dependency as soon as both statements have run. Until there is an anomaly,
 //! the close-up therefore draws an arrow from each read to every concurrent write that it missed.
+//!
+//! For example, Ann reads `x = 5` in step 1, and Bob writes `x = 0` in step 2. The arrow leads from
+//! step 1 to step 2, because Ann can have seen the 5 only if she comes before Bob. Had she read his
+//! 0 instead, she would have to come after him, and the arrow would lead from his write to her read.
 
 use shardlab_lab_transactions::explain::witnesses;
 use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, VersionPosition};
-use shardlab_lab_transactions::step::SessionStep;
+use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, VersionPosition};
+use shardlab_lab_transactions::message::{StepError, StepResult};
+use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 use shardlab_layout::wording::capitalize;
 
@@ -21,6 +26,21 @@ pub(super) struct Arrow {
 impl Arrow {
     pub(super) fn of_edge(db: &DatabaseView, edge: &DependencyEdge) -> Option<Self> {
         Some(Self { ends: witnesses(db, edge)?.map(|witness| witness.step), kind: edge.kind })
+    }
+
+    /// Whether the arrow leads from a write to a read that returned it.
+    pub(super) fn is_seen_write(&self) -> bool {
+        self.kind == DependencyKind::WriteRead
+    }
+
+    /// Whether a rollback has cancelled the dependency. The arrow explains that rollback, so it
+    /// counts until another transaction runs a statement.
+    pub(super) fn is_void(&self, db: &DatabaseView) -> bool {
+        let latest = db.steps.last().and_then(|step| step.transaction);
+        let mut transactions = self.ends.iter().filter_map(|step| db.steps[*step].transaction);
+        transactions.any(|txn| {
+            db.transactions[txn].status == TransactionStatus::Aborted && Some(txn) != latest
+        })
     }
 
     /// The meaning of the arrow, as a remark about its target.
@@ -45,6 +65,46 @@ pub(super) fn missed_writes(db: &DatabaseView, shown: &[usize]) -> Vec<Arrow> {
     missed.map(|ends| Arrow { ends, kind: DependencyKind::ReadWrite }).collect()
 }
 
+/// Adds to `missed_writes` an arrow from each write to the other sessions' reads that returned it.
+pub(super) fn missed_and_seen_writes(db: &DatabaseView, shown: &[usize]) -> Vec<Arrow> {
+    let pairs = shown.iter().flat_map(|write| shown.iter().map(|read| [*write, *read]));
+    let seen = pairs.filter(|ends| {
+        let [write, read] = ends.map(|index| &db.steps[index]);
+        write.session != read.session
+            && write.step != SessionStep::Commit
+            && write.writes.iter().any(|written| read.reads.contains(written))
+    });
+    let mut arrows = missed_writes(db, shown);
+    arrows.extend(seen.map(|ends| Arrow { ends, kind: DependencyKind::WriteRead }));
+    arrows
+}
+
+/// Whether `read` asked for the `written` version, but got an older one or none.
+fn overlooks(db: &DatabaseView, read: &SessionStepView, written: &VersionPosition) -> bool {
+    if let Some(seen) = read.reads.iter().find(|seen| seen.row == written.row) {
+        return seen.version < written.version;
+    }
+    let SessionStep::Read(predicate, None) = &read.step else { return false };
+    let row = &db.rows[written.row];
+    let version = &row.versions[written.version];
+    let reader_start = read.transaction.map(|txn| db.transactions[txn].start_step);
+    // The reader's snapshot excludes a version that was unresolved when the reader began.
+    let is_recent = version.resolved_at_step.is_none_or(|step| Some(step) > reader_start);
+    match (&read.result, predicate) {
+        // A search has missed a phantom.
+        (StepResult::Rows(_), RowPredicate::Value(value)) => {
+            is_recent && version.value == Some(*value)
+        }
+        // The database refused the read because of the write that it was about to miss.
+        (StepResult::Failed(StepError::SerializationFailure), _) => {
+            is_recent
+                && predicate.covers(&row.name)
+                && Some(version.written_at_step) < read.completed_during_step
+        }
+        _ => false,
+    }
+}
+
 /// Whether the read saw an older version of a row than the one that a concurrent write created.
 fn misses(db: &DatabaseView, read_index: usize, write_index: usize) -> bool {
     let (read, write) = (&db.steps[read_index], &db.steps[write_index]);
@@ -65,11 +125,7 @@ fn misses(db: &DatabaseView, read_index: usize, write_index: usize) -> bool {
         let version = &db.rows[written.row].versions[written.version];
         let was_undone = version.status == TransactionStatus::Aborted
             && version.resolved_at_step <= read.completed_during_step;
-        !was_undone
-            && read
-                .reads
-                .iter()
-                .any(|seen| seen.row == written.row && seen.version < written.version)
+        !was_undone && overlooks(db, read, written)
     };
     write.writes.iter().any(is_missed)
 }

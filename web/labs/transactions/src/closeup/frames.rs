@@ -1,5 +1,11 @@
-//! Draws a frame around the statements of each transaction. Frames show where a session starts
-//! over, and which transactions overlap in time.
+//! Draws a frame around the statements of each transaction.
+//!
+//! A column of statements does not show where a session starts over, or which transactions overlap
+//! in time. A frame therefore spans the lines of one transaction, and its style tells whether that
+//! transaction is open, committed or rolled back.
+//!
+//! For example, if Bob is aborted in step 4 and retries in step 6, his column has a grey frame that
+//! ends at the fourth line, and a colored one that begins at the sixth.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::history::TransactionStatus;

@@ -17,6 +17,7 @@ use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::{Player, Target};
 
+use super::read_marks;
 use crate::chains::{chip, collects_early, is_current, version_in_snapshot};
 use crate::chart::hue;
 use crate::story;
@@ -29,7 +30,7 @@ const RECENT_VERSIONS: usize = 3;
 pub(super) fn rows(player: Player, db: &DatabaseView) -> AnyView {
     let shown = db.rows.len().min(MAX_ROWS);
     let more = (shown < db.rows.len()).then(|| format!("+ {} more", db.rows.len() - shown));
-    let is_numbered = super::shows_versions(player);
+    let is_numbered = super::shows(player, "versions");
     let is_gap_lock = |lock: &&SessionLockView| !matches!(lock.place, LockPlace::Row(_));
     let mut gap_locks = Vec::from_iter(db.locks.iter().filter(is_gap_lock));
     let mut items = Vec::new();
@@ -43,7 +44,8 @@ pub(super) fn rows(player: Player, db: &DatabaseView) -> AnyView {
     }
     items.extend(remaining_gaps(player, db, &gap_locks));
     items.extend(unlisted_rows(player, db));
-    view! { <div class="txn-rows" class:roster=story::is_roster(db)>{items}<div class="txn-locks">{more}</div></div> }.into_any()
+    let searches = read_marks::on_conditions(player, db);
+    view! { <div class="txn-rows" class:roster=story::is_roster(db)>{items}<div class="txn-locks">{more}{searches}</div></div> }.into_any()
 }
 
 /// The locked gaps that precede no drawn row. Each is named, unless it follows the last drawn row.
@@ -124,11 +126,12 @@ pub(super) fn total(db: &DatabaseView) -> Option<String> {
 fn row(player: Player, db: &DatabaseView, row: usize, is_numbered: bool) -> AnyView {
     let chain = &db.rows[row];
     let locks = db.locks.iter().filter(|lock| *chain.name == lock.target);
+    let marks = read_marks::on_row(player, db, row);
     let suffix = story::is_roster(db).then_some("'s row");
     view! {
         <div class="txn-row" data-evidence=player.is_highlighted(&Target::Row(chain.name.to_string()))>
             <b>{story::row_name(db, &chain.name)}<span class="txn-detail">{suffix}</span></b>
-            <div class="txn-locks">{locks.map(|lock| lock_tag(player, db, lock)).collect_view()}</div>
+            <div class="txn-locks">{locks.map(|lock| lock_tag(player, db, lock)).collect_view()}{marks}</div>
             {versions(player, db, row, is_numbered)}
         </div>
     }

@@ -3,6 +3,9 @@
 //! An anomaly is a matter of order, so time runs downward and each statement has a line of its own,
 //! in the column of the person who sent it. Frames, dependencies and lock waits are placed on the
 //! same grid, and therefore need no measuring.
+//!
+//! For example, if Ann's write in step 2 waits until Bob commits in step 3, her statement stays on
+//! the second line of her column, and its result appears on the third, beside his commit.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::history::TransactionStatus;
@@ -14,10 +17,10 @@ use shardlab_ui::closeup::is_hidden;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 
-use super::arrows::{Arrow, missed_writes};
+use super::arrows::{Arrow, missed_and_seen_writes, missed_writes};
 use super::frames::frames;
 use super::verdict;
-use super::waits::{Wait, waits};
+use super::waits::{Wait, WaitState, waits};
 use crate::chart::hue;
 use crate::schedule::{self, Grid};
 use crate::{columns, labels, story};
@@ -31,15 +34,19 @@ pub(super) fn sessions(player: Player, db: &DatabaseView, scripted_steps: usize)
     let row_count = scripted_steps.max(shown.len()).clamp(MIN_ROWS, MAX_ROWS);
     let anomaly = verdict::anomaly(db);
     let hides_arrows = anomaly.is_none() && is_hidden(&player.text.read(), "dependencies");
-    let dependencies = if hides_arrows { Vec::new() } else { dependencies(db, shown) };
+    let dependencies = if hides_arrows {
+        Vec::new()
+    } else if super::shows(player, "graph") {
+        // Every edge of the graph needs an arrow that shows where it comes from.
+        missed_and_seen_writes(db, shown)
+    } else {
+        dependencies(db, shown)
+    };
     let cards = shown.iter().enumerate().map(|(row, index)| {
         let incoming = dependencies.iter().find(|arrow| arrow.ends[1] == *index);
         card(player, db, shown, row, incoming)
     });
-    let arrows = dependencies.iter().filter_map(|arrow| {
-        let label = format!("Step {}: {}", arrow.ends[1] + 1, arrow.note(db));
-        schedule::arrow_between(db, arrow.ends, label, shown)
-    });
+    let arrows = dependencies.iter().filter_map(|arrow| dependency_arrow(db, arrow, shown));
     // The arrows of an anomaly often join the same statements as a wait, and would tangle with it.
     let waits = if anomaly.is_some() { Vec::new() } else { waits(db, shown) };
     let wait_arrows = waits.iter().filter_map(|wait| wait_arrow(db, wait, shown));
@@ -63,7 +70,7 @@ pub(super) fn sessions(player: Player, db: &DatabaseView, scripted_steps: usize)
 
 /// Once there is an anomaly, the arrows show its cycle. Until then, they show the writes that
 /// reads have missed, from which a cycle may form.
-pub(super) fn dependencies(db: &DatabaseView, shown: &[usize]) -> Vec<Arrow> {
+fn dependencies(db: &DatabaseView, shown: &[usize]) -> Vec<Arrow> {
     match verdict::anomaly(db) {
         Some(finding) => finding.edges.iter().filter_map(|edge| Arrow::of_edge(db, edge)).collect(),
         None => missed_writes(db, shown),
@@ -94,11 +101,27 @@ fn head(player: Player, db: &DatabaseView, session: usize) -> AnyView {
     .into_any()
 }
 
+fn dependency_arrow(db: &DatabaseView, arrow: &Arrow, shown: &[usize]) -> Option<AnyView> {
+    let label = format!("Step {}: {}", arrow.ends[1] + 1, arrow.note(db));
+    let line = schedule::arrow_between(db, arrow.ends, label, shown)?;
+    let is_seen = arrow.is_seen_write();
+    // A rollback does not excuse an anomaly: it is the very cause of a dirty read.
+    let is_void = verdict::anomaly(db).is_none() && arrow.is_void(db);
+    Some(
+        view! { <div class="txn-dependency" class:seen=is_seen class:void=is_void>{line}</div> }
+            .into_any(),
+    )
+}
+
 fn wait_arrow(db: &DatabaseView, wait: &Wait, shown: &[usize]) -> Option<AnyView> {
     let [waiter, holder] = wait.ends;
     let label = format!("Step {} needs the lock of step {}", waiter + 1, holder + 1);
     let arrow = schedule::arrow_between(db, wait.ends, label, shown)?;
-    let class = if wait.is_in_deadlock { "txn-wait fault" } else { "txn-wait waiting" };
+    let class = match wait.state {
+        WaitState::Blocked => "txn-wait waiting",
+        WaitState::Finished => "txn-wait waiting finished",
+        WaitState::Deadlocked => "txn-wait fault",
+    };
     Some(view! { <div class=class>{arrow}</div> }.into_any())
 }
 

@@ -1,5 +1,10 @@
-//! Adds up what each reading session has seen, as a report would. A sum that the rows never had
-//! shows that the session has mixed two moments.
+//! Adds up what each reading session has seen, as a report would.
+//!
+//! Every read of an inconsistent report returns a plausible value, so the error shows only in their
+//! sum. A sum that the rows never had proves that the session has mixed two moments.
+//!
+//! For example, x and y hold 50 each. If Ann reads x before Bob moves 10 from x to y, and reads y
+//! afterwards, she has seen 50 + 60 = 110, although the total was always 100.
 
 use std::collections::BTreeMap;
 

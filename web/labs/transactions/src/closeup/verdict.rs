@@ -3,6 +3,9 @@
 //! The checker reports a cycle of dependencies, and the engine reports an error code. A learner
 //! needs a name and a reason instead, so each becomes a headline, such as "Write skew.", and a
 //! sentence about the sessions involved.
+//!
+//! For example, `ConcurrentUpdate("ann")` in Bob's session becomes "The database aborted Bob's
+//! transaction. It needed a row that Ann had changed in the meantime."
 
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
@@ -98,8 +101,7 @@ pub(super) fn abort_reason(db: &DatabaseView, step: &SessionStepView) -> Option<
         StepError::SerializationFailure => {
             // The text quotes statements with their ones and zeros, which a roster does not show.
             let conflict = step.conflict.text.as_deref().filter(|_| !story::is_roster(db));
-            let mut reason =
-                capitalize(conflict.unwrap_or("its commit could have caused an anomaly"));
+            let mut reason = capitalize(conflict.unwrap_or("it suspected a cycle"));
             for name in &db.sessions {
                 reason = reason.replace(&format!(" {name}'s"), &format!(" {}'s", capitalize(name)));
             }

@@ -1,5 +1,12 @@
-//! Finds the lock waits of a history, so that each can be drawn as an arrow from the waiting
-//! statement to the statement that took the lock. In a deadlock, these arrows form a cycle.
+//! Finds the lock waits of a history, so that each can be drawn as an arrow.
+//!
+//! The history names the session for which a statement waited, but a reader wants to know which
+//! statement is in the way. That statement is found by searching the holder's transaction for its
+//! first use of a row that the waiter needs.
+//!
+//! For example, Ann writes x in step 1 and Bob writes y in step 2. If Ann then writes y and Bob
+//! writes x, the arrows lead from step 3 to step 2 and from step 4 to step 1. Each session waits
+//! for the other, which is a deadlock.
 
 use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, VersionPosition};
 use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
@@ -9,17 +16,38 @@ use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
 pub(super) struct Wait {
     /// The indexes of the waiting step and of the step that took the lock.
     pub(super) ends: [usize; 2],
-    pub(super) is_in_deadlock: bool,
+    pub(super) state: WaitState,
+}
+
+/// What has become of a wait.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum WaitState {
+    /// The statement is still blocked.
+    Blocked,
+    /// The holder has released the lock.
+    Finished,
+    /// The wait was part of a cycle, which the database broke by aborting a transaction.
+    Deadlocked,
 }
 
 /// The waits of the `shown` steps.
 pub(super) fn waits(db: &DatabaseView, shown: &[usize]) -> Vec<Wait> {
     let wait = |waiter: usize| {
         let holder = holder(db, &db.steps[waiter])?;
-        let is_in_deadlock = shown.iter().any(|victim| is_in_cycle(db, waiter, &db.steps[*victim]));
-        Some(Wait { ends: [waiter, locking_step(db, waiter, holder)?], is_in_deadlock })
+        let ends = [waiter, locking_step(db, waiter, holder)?];
+        Some(Wait { ends, state: state(db, waiter, shown) })
     };
     shown.iter().copied().filter_map(wait).collect()
+}
+
+fn state(db: &DatabaseView, waiter: usize, shown: &[usize]) -> WaitState {
+    if shown.iter().any(|victim| is_in_cycle(db, waiter, &db.steps[*victim])) {
+        WaitState::Deadlocked
+    } else if db.steps[waiter].completed_during_step.is_none() {
+        WaitState::Blocked
+    } else {
+        WaitState::Finished
+    }
 }
 
 /// The session for which `step` waited. The request that closes a cycle fails without being

@@ -1,5 +1,10 @@
-//! Draws a generated workload: a person for each client, bars for the attempts, and a cell for each
-//! row. Contention shows as rows that several clients use at once.
+//! Draws a generated workload, whose statements are too many to list.
+//!
+//! The picture summarizes them with a person for each client, bars for the committed and aborted
+//! attempts, and a cell for each row. Contention shows as rows that several clients use at once.
+//!
+//! For example, when a hundred clients update one row under locking, its cell is red, one client
+//! works, and the others are drawn as locks. Under optimistic control, the bar of aborts grows.
 
 use leptos::prelude::*;
 use shardlab_lab_transactions::contention::{ContentionView, RowContention};

@@ -108,6 +108,7 @@ impl Actions {
 
     /// Removes all actions and returns to the opening of the task.
     fn reset(self) {
+        self.player.pause();
         self.player.seek(self.form.task.opens_at.0);
         self.form.set(self.control, String::new());
         focus(TAKEN_ID);
@@ -167,8 +168,8 @@ impl Actions {
             <div class="task-row" id=TAKEN_ID tabindex="-1">
                 <small class="muted" role="status">{count}</small>
                 {move || self.taken.get().iter().enumerate().map(chip).collect_view()}
-                <Show when=move || { self.taken.read().len() > 1 }>
-                    <Button label="Reset" class="small" data_role="reset-actions"
+                <Show when=move || !self.taken.read().is_empty()>
+                    <Button label="Start over" class="small" data_role="reset-actions"
                         on_press=move |()| self.reset() />
                 </Show>
             </div>

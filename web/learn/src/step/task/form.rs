@@ -183,9 +183,15 @@ impl Form {
     }
 
     /// A verdict describes the whole run, and would contradict a picture that is still half-way.
-    pub(super) fn finish_playback(self) {
-        if let Some(run) = self.run {
-            transport::step_to(run.player, run.player.read(|session| session.end().0));
+    /// The picture therefore moves to the end, unless a miss is best seen at `decisive_micros`.
+    pub(super) fn finish_playback(self, decisive_micros: Option<u64>) {
+        let Some(Run { player, .. }) = self.run else { return };
+        match decisive_micros {
+            Some(moment) => {
+                player.pause();
+                player.seek(moment);
+            }
+            None => transport::step_to(player, player.read(|session| session.end().0)),
         }
     }
 

@@ -5,7 +5,7 @@
 //! scenarios from the answer, so nothing else that happens to the picture can affect it.
 
 use leptos::prelude::*;
-use shardlab_course::{Control, GoalResult, SeedResult, Trial};
+use shardlab_course::{Control, GoalResult, SeedResult, Task, Trial};
 use shardlab_ui::lab::{Labs, use_labs};
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::Worker;
@@ -94,7 +94,17 @@ impl Grading {
             });
         }
         self.worker.stop();
-        self.form.finish_playback();
+        self.form.finish_playback(self.decisive_moment());
+    }
+
+    /// The author's `show_at` of the first goal that the run in the picture misses.
+    fn decisive_moment(self) -> Option<u64> {
+        let goals = &self.form.task.goals;
+        let is_missed =
+            |graded: GradedGoal| !graded.result.is_met && graded.seed == Task::SHOWN_SEED;
+        let first_miss =
+            (0..goals.len()).find(|index| self.deciding_result(*index).is_some_and(is_missed))?;
+        goals[first_miss].show_at.map(|moment| moment.0)
     }
 
     fn run_count(self) -> usize {
@@ -139,6 +149,8 @@ impl Grading {
             format!("The run broke a guarantee that must always hold: {violation}.")
         } else if passed_runs == results.len() {
             "Every goal is met, but you are over budget.".to_owned()
+        } else if !self.form.task.is_within_budget(&self.form.answer.read()) {
+            format!("You are over budget, and have met {met_goals} of {goals} goals.")
         } else if passed_runs > 0 {
             format!(
                 "Your answer worked in only {passed_runs} of {} runs, which can differ in their \

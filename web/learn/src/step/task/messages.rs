@@ -1,8 +1,9 @@
-//! The messages in flight, each of which the learner can deliver or make a move on.
+//! The messages in flight, which the learner can deliver or make a move on.
 //!
-//! The simulator has already decided when each message arrives. "Let it arrive" therefore only plays
-//! the run up to that time, and any message that is due by then arrives too. A move, such as dropping
-//! the message, changes the scenario.
+//! The simulator has already decided when each message arrives, so delivering one only plays the run
+//! up to that time. Messages that are due together, such as those of a broadcast, cannot arrive one
+//! by one. They therefore share a single button, which says how many it delivers. A move, such as
+//! dropping a message, changes the scenario.
 
 use leptos::prelude::*;
 use shardlab_course::{MessageTarget, Move};
@@ -30,17 +31,30 @@ struct ListedMessage {
     is_selected: bool,
 }
 
+impl ListedMessage {
+    fn route(&self) -> String {
+        format!("{} → {}", self.target.from, self.target.to)
+    }
+}
+
 pub(super) fn list(actions: Actions) -> impl IntoView {
     let player = actions.player;
     let labels = use_context::<MessageLabels>().unwrap_or_default();
-    let listed = move |message: &InFlightMessageView| ListedMessage {
-        target: player.read(|session| MessageTarget::new(session, message)),
-        text: labels.find(message.seq).unwrap_or_else(|| message.text.clone()),
-        due_micros: message.due.0,
-        is_selected: player.is_selected(&SelectedItem::Message(message.seq)),
+    let listed = move |message: &InFlightMessageView| {
+        let target = player.read(|session| MessageTarget::new(session, message));
+        let label = labels.find(message.seq);
+        // A message that is neither drawn nor open to a move is the cluster's own housekeeping.
+        let has_move = actions.rules.moves.iter().any(|kind| kind.accepts(&target.to_string()));
+        (has_move || label.is_some()).then(|| ListedMessage {
+            target,
+            text: label.unwrap_or_else(|| message.text.clone()),
+            due_micros: message.due.0,
+            is_selected: player.is_selected(&SelectedItem::Message(message.seq)),
+        })
     };
     let messages = Memo::new(move |_| {
-        let mut messages = Vec::from_iter(player.snapshot.read().in_flight.iter().map(listed));
+        let mut messages =
+            Vec::from_iter(player.snapshot.read().in_flight.iter().filter_map(listed));
         // A message that was selected on the picture comes first, where it needs no scrolling.
         messages.sort_by_key(|message| (!message.is_selected, message.due_micros));
         messages.truncate(MAX_LISTED_MESSAGES);
@@ -57,46 +71,49 @@ pub(super) fn list(actions: Actions) -> impl IntoView {
             }
         }
     });
-    let skip = move |()| {
-        focus(LIST_ID);
-        match transport::next_send(player) {
+    let next_due =
+        Memo::new(move |_| messages.read().iter().map(|message| message.due_micros).min());
+    let advance = move |()| {
+        let due_micros = next_due.get_untracked();
+        match due_micros.or_else(|| transport::next_send(player)) {
             Some(moment) => transport::step_to(player, moment),
             None => transport::step_forward(player),
         }
+        delivered_at.set(due_micros);
     };
-    let rows =
-        positional_list(move || messages.get(), move |message| row(actions, message, delivered_at));
+    let label = Signal::derive(move || delivery_label(&messages.read()));
+    let rows = positional_list(move || messages.get(), move |message| row(actions, message));
     view! {
         <div class="task-control">
-            <h3>"Messages in flight, in order of arrival"</h3>
+            <div class="task-row">
+                <h3>"Messages in flight"</h3>
+                <Button label class="small" data_role="deliver" on_press=advance />
+            </div>
             <div class="task-messages" id=LIST_ID tabindex="-1">
-                <p class="task-row muted" hidden=move || !messages.read().is_empty()>
-                    "None right now."
-                    <Button label="Play to the next message" class="small" data_role="next-send"
-                        on_press=skip />
-                </p>
+                <p class="muted" hidden=move || !messages.read().is_empty()>"None right now."</p>
                 <ul>{rows}</ul>
             </div>
         </div>
     }
 }
 
-/// One message with its buttons. A delivery records its time in `delivered_at` for [`list`].
-fn row(
-    actions: Actions,
-    message: ReadSignal<ListedMessage>,
-    delivered_at: RwSignal<Option<u64>>,
-) -> AnyView {
-    let target = move || message.read().target.to_string();
-    let route =
-        move || message.with(|message| format!("{} → {}", message.target.from, message.target.to));
-    let text = move || message.read().text.clone();
-    let deliver = move |()| {
-        focus(LIST_ID);
-        let due_micros = message.get_untracked().due_micros;
-        transport::step_to(actions.player, due_micros);
-        delivered_at.set(Some(due_micros));
+/// Says which of the messages arrive next.
+fn delivery_label(messages: &[ListedMessage]) -> String {
+    let Some(first) = messages.iter().min_by_key(|message| message.due_micros) else {
+        return "Play to the next message".to_owned();
     };
+    match messages.iter().filter(|message| message.due_micros == first.due_micros).count() {
+        1 => format!("Deliver {}", first.route()),
+        count if count == messages.len() => format!("Deliver these {count}"),
+        count => format!("Deliver the next {count}"),
+    }
+}
+
+/// One message, with a button for each move.
+fn row(actions: Actions, message: ReadSignal<ListedMessage>) -> AnyView {
+    let target = move || message.read().target.to_string();
+    let route = move || message.read().route();
+    let text = move || message.read().text.clone();
     let button = move |kind: &'static Move| {
         let disabled = Signal::derive(move || !kind.accepts(&target()));
         let take = move |()| {
@@ -110,7 +127,6 @@ fn row(
         <li class:picked=move || message.read().is_selected>
             <span class="task-message" title=text><b>{route}</b>" "{text}</span>
             <span class="task-row" role="group" aria-label=route>
-                <Button label="Let it arrive" class="small" data_role="deliver" on_press=deliver />
                 {moves.map(button).collect_view()}
             </span>
         </li>

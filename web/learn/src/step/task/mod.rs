@@ -132,7 +132,7 @@ fn input(grading: Grading, control: &'static Control) -> Option<AnyView> {
 fn folded(value: Signal<String>, fields: AnyView) -> AnyView {
     view! {
         <details class="task-fallback">
-            <summary>"Change this on the picture, or open the fields. Now: "<b>{value}</b></summary>
+            <summary>"Change this on the picture, or enter it here. Now: "<b>{value}</b></summary>
             {fields}
         </details>
     }

@@ -182,11 +182,8 @@ impl Scene<'_> {
             current.flat_map(TablePartition::rows).filter(|row| !arrived.contains(&row_id(row)));
         let entries = missing.filter_map(|row| index.global_entry(table, &row));
         let shard_count = self.catalog.layout.shard_count();
-        Some(
-            entries
-                .filter(|entry| backing_table.sharding.shard(entry, shard_count) == shard)
-                .collect(),
-        )
+        let belongs_here = |entry: &Row| backing_table.sharding.shard(entry, shard_count) == shard;
+        Some(entries.filter(belongs_here).collect())
     }
 
     /// `None` until the shard has learned of the index.

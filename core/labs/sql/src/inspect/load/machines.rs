@@ -227,10 +227,8 @@ impl Scene<'_> {
     /// The workers that hold a write buffer.
     fn write_buffers(&self) -> Vec<Machine> {
         let write_buffer = |view| {
-            let (worker, node) = (
-                self.machine(view, MachineKind::WriteBuffer, "Write buffer")?,
-                self.node(view)?.id,
-            );
+            let worker = self.machine(view, MachineKind::WriteBuffer, "Write buffer")?;
+            let node = self.node(view)?.id;
             let queue = Queue {
                 length: self.buffered(node, "unflushed-writes")?,
                 label: "in memory",
@@ -296,8 +294,8 @@ impl Scene<'_> {
             [shard] => format!("Shard {shard}"),
             _ => format!("{} shards", shards.len()),
         };
-        let (mut server, node) =
-            (self.machine(host, MachineKind::Storage, &role)?, self.node(host)?.id);
+        let mut server = self.machine(host, MachineKind::Storage, &role)?;
+        let node = self.node(host)?.id;
         if flushed_to == Some(node) {
             server.writes_per_request = self.count("writes-per-flush").filter(|writes| *writes > 0);
         }
