@@ -7,6 +7,7 @@
 //! - `document` parses a Markdown file into sections, each of which is shown as one page.
 //! - A section of a lesson is told in *beats*: the run plays to a moment, stops, and a sentence or
 //!   two explain it. `cue` parses the line that names the moment, and `narrator` finds it in the run.
+//!   `sentence` divides its text.
 //! - `figure` fills in *figures*, the placeholders in the prose for metrics of the section's run.
 //! - `task` defines exercises. The learner gives a value to each of a task's *controls*, and
 //!   these values form an *answer*.
@@ -26,12 +27,14 @@ pub mod figure;
 mod grade;
 mod interview;
 pub mod narrator;
+mod sentence;
 mod task;
 
 pub use cue::View;
 pub use document::{Beat, Block, Choice, Document, Meta, Prediction, Section, Switch, slug};
 pub use grade::{GoalResult, SeedResult, Trial};
 pub use interview::{Interview, InterviewRound, InterviewScore};
+pub use sentence::sentences;
 pub use task::{
     Action, ActionsControl, Answer, ClusterSize, Control, Design, DesignControl, EstimateControl,
     Goal, Input, Mark, MessageTarget, Micros, Move, NumbersControl, OptionsControl, PartOffer,

@@ -7,7 +7,7 @@ use super::Report;
 use crate::cue::describe_event;
 use crate::grade::run;
 use crate::narrator::{Narration, Narrator, Stop};
-use crate::{Block, Section};
+use crate::{Block, Section, sentences};
 
 /// A longer text would push the picture off a phone's screen.
 const MAX_WORDS_PER_BEAT: usize = 50;
@@ -40,7 +40,7 @@ impl Report {
             if text.split_whitespace().count() > MAX_WORDS_PER_BEAT {
                 self.problems.push(format!("beat {number} has over {MAX_WORDS_PER_BEAT} words"));
             }
-            if count_sentences(&text) > MAX_SENTENCES_PER_BEAT {
+            if sentences(&text).len() > MAX_SENTENCES_PER_BEAT {
                 self.problems
                     .push(format!("beat {number} has over {MAX_SENTENCES_PER_BEAT} sentences"));
             }
@@ -61,13 +61,6 @@ impl Report {
             }
         }
     }
-}
-
-/// Counts the words that end a sentence. The point in `2.5` or `orders.id` ends none.
-fn count_sentences(markdown: &str) -> usize {
-    let ends_sentence =
-        |word: &&str| word.trim_end_matches(['*', '"', '”', ')']).ends_with(['.', '?', '!']);
-    markdown.split_whitespace().filter(ends_sentence).count()
 }
 
 fn describe_stop(stop: &Stop) -> String {

@@ -26,6 +26,12 @@ pub fn is_in_course() -> bool {
     use_context::<NameColors>().is_some()
 }
 
+/// Whether the picture belongs to a task. Like [`is_in_course`], this reads the context.
+#[must_use]
+pub fn is_in_task() -> bool {
+    use_context::<PictureInputs>().is_some()
+}
+
 /// Whether the run is still the one that a lesson's author wrote, and so is cheap to repeat. Tasks
 /// and labs do not provide this.
 #[derive(Clone, Copy)]

@@ -146,13 +146,25 @@ impl BankNode {
             _ => true,
         };
         if commit && needs_ack {
-            // A Percolator primary may have aborted in the meantime, because its lock expired.
-            let has_aborted = self.state.outcomes.get(&txn) == Some(&LoggedOutcome::Aborted);
-            let committed = was_prepared || !has_aborted;
+            let committed = was_prepared || !self.has_rolled_back(txn);
             self.send(from, Message::Ack { txn, committed }, ctx);
         }
         if let Some(kind) = finish_event {
             self.emit(txn, kind, ctx);
+        }
+    }
+
+    /// Whether a branch that is no longer prepared was rolled back before its commit arrived, as
+    /// happens in Percolator when the primary lock expires.
+    fn has_rolled_back(&self, txn: AttemptId) -> bool {
+        match self.state.outcomes.get(&txn) {
+            Some(outcome) => *outcome == LoggedOutcome::Aborted,
+            // A Percolator secondary keeps no outcome. As in the paper, a missing lock means a
+            // rollback unless a committed version has taken its place.
+            None => {
+                self.settings.protocol == Protocol::Percolator
+                    && self.state.recent_commits.iter().all(|commit| commit.txn != txn)
+            }
         }
     }
 

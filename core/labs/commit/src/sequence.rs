@@ -95,7 +95,10 @@ pub enum RowKind {
     },
     Crash,
     Restart,
-    /// A crash or restart of one replica, which its group may survive.
+    /// The node stops running, but keeps its memory and the messages that reach it.
+    Pause,
+    Resume,
+    /// A fault of one replica, which its group may survive.
     ReplicaFault,
 }
 
@@ -148,7 +151,10 @@ pub enum LockChange {
 
 impl RowKind {
     fn is_fault(self) -> bool {
-        matches!(self, Self::Crash | Self::Restart | Self::ReplicaFault)
+        matches!(
+            self,
+            Self::Crash | Self::Restart | Self::Pause | Self::Resume | Self::ReplicaFault
+        )
     }
 }
 
@@ -288,6 +294,12 @@ impl Builder<'_, '_> {
             SimEventKind::Fault(Fault::Started) if at > Time::ZERO => {
                 self.add_fault(seq, at, node, "restarts", RowKind::Restart);
             }
+            SimEventKind::Fault(Fault::Paused) => {
+                self.add_fault(seq, at, node, "freezes", RowKind::Pause);
+            }
+            SimEventKind::Fault(Fault::Resumed) => {
+                self.add_fault(seq, at, node, "wakes up", RowKind::Resume);
+            }
             _ => {}
         }
     }
@@ -393,7 +405,8 @@ impl Builder<'_, '_> {
 }
 
 /// Counts a retransmission in the row of the original, unless a fault lies between them or their
-/// fates differ.
+/// fates differ. A retry that a lost reply has caused also keeps its own row, or else it would be
+/// drawn above its cause.
 fn merge_retries(rows: impl Iterator<Item = SequenceRow>) -> Vec<SequenceRow> {
     let mut merged: Vec<SequenceRow> = Vec::new();
     for row in rows {
@@ -402,14 +415,52 @@ fn merge_retries(rows: impl Iterator<Item = SequenceRow>) -> Vec<SequenceRow> {
                 && (other.node, other.kind, &other.label) == (row.node, row.kind, &row.label)
                 && other.saga_step == row.saga_step
         };
-        let mut since_fault =
-            merged.iter_mut().rev().take_while(|earlier| !earlier.kind.is_fault());
-        match since_fault.find(is_original) {
+        // A saga's messages take turns, so only a run of unanswered requests is folded.
+        let max_distance = if row.saga_step.is_some() { 1 } else { merged.len() };
+        let recent = merged.iter_mut().rev().take(max_distance);
+        let mut candidates =
+            recent.take_while(|earlier| !earlier.kind.is_fault() && !is_lost_reply(earlier, &row));
+        match candidates.find(is_original) {
             Some(original) => original.count += 1,
             None => merged.push(row),
         }
     }
     merged
+}
+
+/// Whether `earlier` was lost on its way back from the node to which `request` was delivered.
+fn is_lost_reply(earlier: &SequenceRow, request: &SequenceRow) -> bool {
+    let RowKind::Message { to: receiver, delivery: Delivery::Delivered, .. } = request.kind else {
+        return false;
+    };
+    let RowKind::Message { to, delivery: Delivery::Lost, .. } = earlier.kind else { return false };
+    earlier.node == receiver && to == request.node
+}
+
+/// Adds the first debit of the saga `other` to the diagram of an older one, so that the reader can
+/// see between which steps it arrived. Its three messages are labelled with `amount`.
+pub fn add_concurrent_debit(
+    session: &Session,
+    shown: &mut SequenceView,
+    other: SequenceView,
+    amount: &str,
+) {
+    let time_of = |row: &SequenceRow| session.trace().get(row.seq).map(|event| event.at);
+    let Some(start) = shown.rows.first().and_then(time_of) else { return };
+    let messages = other.rows.into_iter().filter(|row| matches!(row.kind, RowKind::Message { .. }));
+    for mut row in messages.take(3) {
+        let Some(sent_at) = time_of(&row) else { continue };
+        row.label = match (row.subject, row.kind) {
+            (Subject::ExecuteStep, _) => format!("charge {amount}"),
+            (_, RowKind::Message { tone: Tone::Success, .. }) => format!("{amount} charged"),
+            (_, RowKind::Message { tone: Tone::Failure, .. }) => format!("{amount} refused"),
+            _ => format!("order {amount}"),
+        };
+        row.elapsed = sent_at.since(start);
+        row.subject = Subject::Other;
+        shown.rows.push(row);
+    }
+    shown.rows.sort_by_key(|row| row.seq);
 }
 
 #[cfg(test)]
@@ -450,6 +501,49 @@ mod tests {
         let text = "transfers 2 shards, queued\nat 50ms crash n2\nat 100ms pay 10 from 1 to 2\n\
             at 200ms crash coordinator\nend 1s";
         assert_eq!(rows_of_last_transfer(text).last().unwrap().kind, RowKind::Crash);
+    }
+
+    /// The coordinator pauses before it sends any commit, until both locks have expired.
+    const LATE_COMMIT: &str = "network latency 10ms\n\
+        transfers 2 shards, 2 accounts = 100, percolator\nbug primary-last\n\
+        at 100ms pay 30 from 1 to 2\nat 165ms pause coordinator\n\
+        at 800ms resume coordinator\nend 835ms";
+
+    #[test]
+    fn retry_after_a_lost_reply_has_its_own_row() {
+        let text = "network latency 10ms\ntransfers 2 shards, 2 accounts = 100, saga\n\
+            at 100ms pay 30 from 1 to 2\nat 148ms drop n2 -> coordinator\nend 450ms";
+        let rows = rows_of_last_transfer(text);
+        assert_eq!(rows.iter().filter(|row| row.subject == Subject::ExecuteStep).count(), 3);
+    }
+
+    #[test]
+    fn concurrent_debit_lies_between_a_step_and_its_refund() {
+        let text = "network latency 10ms\ntransfers 3 shards, 3 accounts = 100, saga\n\
+            at 10ms pay 90 from 2 to 3\nat 200ms pay 100 from 1 2 to 3\n\
+            at 225ms pay 80 from 1 to 3\nend 400ms";
+        let mut session = Session::open(LABS, text);
+        session.run_to_end();
+        session.seek(session.end());
+        let mut bill = sequence(&session, 0, "transfer 1.2").unwrap();
+        let coat = sequence(&session, 0, "transfer 2.1").unwrap();
+        add_concurrent_debit(&session, &mut bill, coat, "$80");
+        let position = |label| bill.rows.iter().position(|row| row.label == label).unwrap();
+        assert!(["apply -50", "$80 refused", "undo +50"].map(position).is_sorted());
+    }
+
+    #[test]
+    fn pause_has_a_row_at_each_end() {
+        let kinds = rows_of_last_transfer(LATE_COMMIT).into_iter().map(|row| row.kind);
+        let faults = Vec::from_iter(kinds.filter(|kind| kind.is_fault()));
+        assert_eq!(faults, [RowKind::Pause, RowKind::Resume]);
+    }
+
+    #[test]
+    fn secondary_that_rolled_back_does_not_acknowledge_a_commit() {
+        let rows = rows_of_last_transfer(LATE_COMMIT);
+        assert!(rows.iter().any(|row| row.label == "COMMIT"));
+        assert!(rows.iter().all(|row| row.subject != Subject::CommitAck));
     }
 
     #[test]

@@ -24,8 +24,10 @@ use shardlab_runtime::client::{NodeEvent, Reply};
 #[derive(Clone, Debug)]
 pub struct GeneratorConfig {
     pub scheme: IdScheme,
-    /// The node's number in its cluster, counted from 1, which most schemes embed in their IDs.
+    /// The node's number in its cluster, counted from 1.
     pub worker_id: u32,
+    /// The number that most schemes embed in their IDs: `worker_id`, unless the node is a clone.
+    pub embedded_worker_id: u32,
     /// Requests per second, times 1,000,000.
     pub rate_millionths: u64,
     /// Total number of requests; `None` if they never end.
@@ -113,7 +115,7 @@ impl GeneratorNode {
     fn start(config: &Rc<GeneratorConfig>, issued: u64, ctx: &mut Context<'_, Self>) -> Self {
         let generator = IdGenerator::new(
             config.scheme,
-            u64::from(config.worker_id),
+            u64::from(config.embedded_worker_id),
             config.on_clock_regression,
         );
         let mut node = Self {
@@ -206,7 +208,7 @@ impl GeneratorNode {
     fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
         let new_requests = self.admit_requests();
         let requests = self.deferred.saturating_add(new_requests);
-        let mut batch = IdBatch::new(&self.config, ctx.true_time);
+        let mut batch = IdBatch::new(&self.config, ctx.true_time, ctx.wall);
         let stall = self.issue_ids(requests, &mut batch, ctx);
         batch.arrived = new_requests;
         self.queue.push(new_requests, ctx.true_time);
@@ -312,10 +314,11 @@ pub fn unix_millis(now: Time) -> u64 {
 }
 
 impl IdBatch {
-    fn new(config: &GeneratorConfig, generated_at: Time) -> Self {
+    fn new(config: &GeneratorConfig, generated_at: Time, clock_reading: Time) -> Self {
         let GeneratorConfig { scheme, worker_id, page_capacity, .. } = *config;
         Self {
             generated_at,
+            clock_reading,
             scheme,
             worker_id,
             page_capacity,

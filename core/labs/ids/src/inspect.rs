@@ -3,7 +3,7 @@
 
 use super::Process;
 use super::generator::StallReason;
-use super::metrics::{IdOrder, IssuedId};
+use super::metrics::{IdOrder, IssuedId, Refusal};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
@@ -54,6 +54,8 @@ pub struct GeneratorsView {
     pub nodes: Vec<GeneratorView>,
     /// The latest IDs, in the order in which they were handed out.
     pub recent: Vec<IdView>,
+    /// The latest refusals, oldest first.
+    pub recent_refusals: Vec<Refusal>,
     /// IDs per leaf page.
     pub page_capacity: u32,
     /// At most `MAX_SAMPLED_LEAVES` leaves, sampled evenly and in key order.
@@ -139,6 +141,7 @@ pub fn generators(view: LabView<'_, Process>) -> Option<GeneratorsView> {
         deferred: metrics.deferred,
         nodes: nodes.collect(),
         recent: metrics.recent.iter().map(|issued| IdView::new(issued, spec.scheme)).collect(),
+        recent_refusals: metrics.recent_refusals.iter().copied().collect(),
         page_capacity: spec.page_capacity,
         leaves: leaves.collect(),
         leaf_count,

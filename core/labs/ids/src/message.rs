@@ -63,6 +63,8 @@ pub struct IdBatch {
     /// The true time at which the generator read its clock. The batch is traced later, once the
     /// count of issued IDs is on disk.
     pub generated_at: Time,
+    /// The time that the generator's own clock showed at `generated_at`.
+    pub clock_reading: Time,
     pub scheme: IdScheme,
     pub worker_id: u32,
     /// Entries per page of the simulated database index into which the IDs are inserted.
@@ -87,6 +89,7 @@ impl Hash for IdBatch {
     fn hash<H: Hasher>(&self, state: &mut H) {
         let Self {
             generated_at: _,
+            clock_reading: _,
             is_unlimited: _,
             arrived: _,
             served: _,

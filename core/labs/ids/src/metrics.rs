@@ -25,7 +25,7 @@ use shardlab_runtime::metric::CommonMetrics;
 
 pub(crate) const FORGOTTEN_IDS: &str = "some IDs could be compared only with recent ones";
 
-/// The number of IDs that are kept for display.
+/// The number of IDs, and of refusals, that are kept for display.
 const RECENT_IDS: usize = 12;
 
 /// How an ID compares with those that were handed out before it.
@@ -42,6 +42,15 @@ pub(crate) struct IssuedId {
     pub(crate) id: u128,
     pub(crate) worker_id: u32,
     pub(crate) order: IdOrder,
+}
+
+/// A tick in which a generator rejected requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+pub struct Refusal {
+    /// The reading of the generator's clock, in Unix milliseconds.
+    pub clock_millis: u64,
+    /// The number of IDs that the cluster had handed out by then.
+    pub earlier_ids: u64,
 }
 
 /// The statistics of one cluster of generators, accumulated from its trace events.
@@ -72,6 +81,8 @@ pub struct IdMetrics {
     pub(crate) partly_checked: u64,
     /// The latest IDs, oldest first.
     pub(crate) recent: VecDeque<IssuedId>,
+    /// The latest refusals, oldest first.
+    pub(crate) recent_refusals: VecDeque<Refusal>,
     max_id: u128,
     generated_by_node: BTreeMap<NodeId, u64>,
     /// `None` until the first batch.
@@ -96,6 +107,7 @@ impl Default for IdMetrics {
             archive: Archive::default(),
             partly_checked: 0,
             recent: VecDeque::new(),
+            recent_refusals: VecDeque::new(),
             max_id: 0,
             generated_by_node: BTreeMap::new(),
             scheme: None,
@@ -258,6 +270,17 @@ impl IdMetrics {
         if id < self.max_id { IdOrder::OutOfOrder } else { IdOrder::Ascending }
     }
 
+    /// Call this before recording the batch's IDs, which precede its rejected requests.
+    fn record_refusal(&mut self, batch: &IdBatch) {
+        if self.recent_refusals.len() == RECENT_IDS {
+            self.recent_refusals.pop_front();
+        }
+        self.recent_refusals.push_back(Refusal {
+            clock_millis: unix_millis(batch.clock_reading),
+            earlier_ids: self.generated + batch.ids.len() as u64,
+        });
+    }
+
     fn record_batch(&mut self, node: NodeId, batch: &IdBatch, seq: u32) {
         // A collector is created without the cluster's options, so the first batch supplies them.
         if self.scheme.is_none() {
@@ -268,6 +291,7 @@ impl IdMetrics {
         self.deferred += u64::from(batch.deferred);
         if batch.rejected > 0 {
             self.first_rejection_event.get_or_insert(seq);
+            self.record_refusal(batch);
         }
         for id in &batch.ids {
             let order = self.insert(*id, batch, seq);

@@ -31,6 +31,8 @@ pub struct Spec {
     /// Entries per page of the simulated index into which the generated IDs are inserted.
     pub page_capacity: u32,
     pub on_clock_regression: ClockRegressionPolicy,
+    /// Whether all nodes run with the first one's worker ID, as after copying a machine's image.
+    pub is_cloned: bool,
 }
 
 /// ID scheme keywords, for diagnostics and completion.
@@ -62,6 +64,7 @@ impl Spec {
             request_count: Some(DEFAULT_REQUEST_COUNT),
             page_capacity: DEFAULT_PAGE_CAPACITY,
             on_clock_regression: ClockRegressionPolicy::Refuse,
+            is_cloned: false,
         };
         while reader.accept(",") {
             spec.parse_option(reader)?;
@@ -88,6 +91,10 @@ impl Spec {
                 reader.next_token();
                 reader.one_of(&["ids"])?;
                 self.request_count = None;
+            }
+            "cloned" => {
+                reader.next_token();
+                self.is_cloned = true;
             }
             "backwards" => {
                 reader.next_token();
@@ -128,6 +135,7 @@ impl Spec {
         GeneratorConfig {
             scheme: self.scheme,
             worker_id,
+            embedded_worker_id: if self.is_cloned { 1 } else { worker_id },
             rate_millionths: self.rate_millionths,
             request_count: self.request_count.map(share),
             page_capacity: self.page_capacity,
@@ -192,6 +200,13 @@ mod tests {
         );
         assert_eq!(spec.on_clock_regression, ClockRegressionPolicy::Wait);
         assert_eq!(parse("uuidv7").map(|spec| spec.nodes), Ok(1));
+    }
+
+    #[test]
+    fn cloned_nodes_embed_the_same_worker_id() {
+        let embedded = |text| parse(text).map(|spec| spec.node_config(2).embedded_worker_id);
+        assert_eq!(embedded("snowflake, 2 nodes"), Ok(2));
+        assert_eq!(embedded("snowflake, 2 nodes, cloned"), Ok(1));
     }
 
     #[test]

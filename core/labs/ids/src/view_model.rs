@@ -8,7 +8,7 @@ use shardlab_runtime::session::Session;
 
 pub use crate::generator::{START_UNIX_MILLIS, StallReason};
 pub use crate::inspect::{GeneratorView, GeneratorsView, IdView, LeafView};
-pub use crate::metrics::IdOrder;
+pub use crate::metrics::{IdOrder, Refusal};
 
 /// The counters and B-tree index statistics of one cluster of ID generators.
 #[must_use]

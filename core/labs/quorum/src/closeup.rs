@@ -103,6 +103,9 @@ pub struct NodeDetails {
     pub hints: Vec<String>,
     /// Counts all hints, including those without a label.
     pub hint_count: usize,
+    /// The replicas that have yet to acknowledge a write which this node coordinates, and that have
+    /// no hint here. The node knows of them only in its memory.
+    pub awaited_replicas: BTreeSet<NodeId>,
     /// In the order of the nodes. Empty while this node is down.
     pub beliefs: Vec<PeerBelief>,
 }
@@ -303,8 +306,15 @@ fn node_details(nodes: Nodes<'_>, id: NodeId, members: &BTreeSet<NodeId>) -> Nod
         Some(Process::Node(node)) => members.iter().map(|peer| node.belief_about(*peer)).collect(),
         _ => Vec::new(),
     };
+    let pending = match nodes.machine(id) {
+        Some(Process::Node(node)) => node.future_hints(),
+        _ => Vec::new(),
+    };
+    let is_awaited =
+        |replica: &NodeId| *replica != id && hints.iter().all(|hint| hint.target != *replica);
     NodeDetails {
         id,
+        awaited_replicas: pending.iter().map(|write| write.target).filter(is_awaited).collect(),
         hints: labels.take(MAX_LISTED_HINTS).collect(),
         hint_count: hints.len(),
         beliefs,
@@ -343,6 +353,17 @@ mod tests {
         let [early, late] = [119, 190].map(|millis| cluster_at(millis).write.unwrap());
         assert_eq!((early.state, early.answers.len()), (TallyState::Waiting, 1));
         assert_eq!((late.state, late.answers.len()), (TallyState::Reached, 2));
+    }
+
+    #[test]
+    fn a_coordinator_awaits_a_silent_replica_until_it_has_stored_a_hint() {
+        let text = "network latency 10ms\nquorum 3 nodes, no anti-entropy\n\
+                    at 100ms c1: put x 0\nat 290ms crash n3\nat 300ms c1: put x 1\nend 2s";
+        let awaited_at = |millis| {
+            let closeup = cluster(&session_at(text, millis), 0, &[], ClearedBy::SameClient);
+            closeup.unwrap().nodes.iter().map(|node| node.awaited_replicas.len()).sum::<usize>()
+        };
+        assert_eq!([345, 1_900].map(awaited_at), [1, 0]);
     }
 
     #[test]

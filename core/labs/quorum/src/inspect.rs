@@ -124,7 +124,13 @@ pub struct MerkleDiffView {
     pub peer: String,
     /// Indices of the differing leaves, each less than `MERKLE_LEAVES`.
     pub differing_leaves: Vec<u32>,
+    /// The hashes of `node` and `peer` on the top three levels, level by level from the root.
+    #[serde(skip)]
+    pub top_hashes: Vec<[u64; 2]>,
 }
+
+/// The number of hashes on the top three levels of a binary tree.
+const TOP_HASH_COUNT: usize = 7;
 
 /// The number of hash ranges that anti-entropy compares.
 pub const MERKLE_LEAVES: u32 = 1 << MERKLE_DEPTH;
@@ -342,7 +348,14 @@ pub(crate) fn merkle_comparisons(cluster: ClusterView<'_, Process>) -> Option<Ve
     let mut diffs = Vec::new();
     for ([node, peer], [tree, peer_tree]) in trees_by_pair {
         let differing_leaves = tree.difference(&peer_tree)?.differing_leaves;
-        diffs.push(MerkleDiffView { node: name(node), peer: name(peer), differing_leaves });
+        let hashes = tree.hashes().iter().zip(peer_tree.hashes());
+        let top_hashes = hashes.take(TOP_HASH_COUNT).map(|(own, other)| [*own, *other]).collect();
+        diffs.push(MerkleDiffView {
+            node: name(node),
+            peer: name(peer),
+            differing_leaves,
+            top_hashes,
+        });
     }
     Some(diffs)
 }

@@ -6,10 +6,10 @@
 mod recent;
 mod wording;
 
+use crate::Process;
 use crate::read_mode::ReadMode;
 use crate::replica::{ReadCondition, Replica, session_owner};
-use crate::{Message, Process};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -40,9 +40,9 @@ pub struct GroupCloseup {
     pub has_appends: bool,
     /// The latest operation of each client.
     pub requests: BTreeMap<NodeId, LatestRequest>,
-    /// By the sequence number of the send. A routine heartbeat has an empty label.
+    /// By the sequence number of the send. A routine heartbeat has an empty label. Besides the
+    /// messages in flight, it has those with which a leader tried to confirm its latest read.
     pub message_labels: BTreeMap<u32, String>,
-    pub votes_in_flight: Vec<VoteInFlight>,
     /// An index that was committed, although the newest leader lacks that entry.
     pub lost_entry: Option<u64>,
     /// The ledger finds that an acknowledged write is lost.
@@ -58,6 +58,10 @@ pub struct GroupCloseup {
 pub struct ReplicaDetails {
     /// By log index, limited to the range that the caller asked for.
     pub entries: BTreeMap<u64, LabelledEntry>,
+    /// The labels of the entries that the replica last discarded in favor of a leader's, by index.
+    pub erased_entries: BTreeMap<u64, String>,
+    /// The other nodes whose votes have reached the replica since it last became a candidate.
+    pub received_votes: BTreeSet<NodeId>,
     /// The last index that the snapshot covers, or 0.
     pub snapshot_end: u64,
     /// A few applied values, by key.
@@ -94,6 +98,8 @@ pub struct LabelledEntry {
     pub label: String,
     /// The term of the leader that created the entry.
     pub term: u32,
+    /// The entry is on the replica's disk, and not only in its memory.
+    pub is_synced: bool,
     /// The replica recognized the command as a retry, and skipped it.
     pub is_duplicate: bool,
     /// `None` for an entry that no client asked for.
@@ -112,11 +118,15 @@ pub struct LeasePeriod {
 }
 
 /// How far a replica has got with its latest read.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct ReadProgress {
-    /// A label such as `read at 2: 2 of 3 confirm`.
+    /// A label such as `2 of 3 confirm`.
     pub text: String,
     pub is_waiting: bool,
+    /// The commit index that a leader noted when the read arrived.
+    pub read_index: Option<u64>,
+    /// The voters that have confirmed the leadership for this read, including the leader.
+    pub confirmed_by: Vec<NodeId>,
 }
 
 /// The subject of a close-up, which decides how its messages are worded.
@@ -129,13 +139,8 @@ pub enum Topic {
     Terms,
     /// Appends and requests for votes name the entry that the receiver compares with its own log.
     LogChecks,
-}
-
-/// A granted vote that has not reached its candidate yet.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct VoteInFlight {
-    pub voter: NodeId,
-    pub candidate: NodeId,
+    /// Like `Log`, but a heartbeat states the commit index that it carries.
+    Commits,
 }
 
 /// Describes a group, with the log entries at `indexes`.
@@ -153,8 +158,13 @@ pub fn group(
     let labels = in_flight.filter(|sent| nodes.contains(sent.from)).filter_map(|sent| {
         let message = sent.message.get::<Process>()?;
         let confirms_read = recent.confirms_read(message, sent.from, sent.to);
-        Some((sent.send_seq, wording::message(message, topic, confirms_read, nodes.node_table())))
+        let mut label = wording::message(message, topic, confirms_read, nodes.node_table());
+        if !label.is_empty() && recent.delayed_sends.contains(&sent.send_seq) {
+            label.push_str("\n(delayed)");
+        }
+        Some((sent.send_seq, label))
     });
+    let questions = recent.read_questions().map(|seq| (seq, wording::READ_QUESTION.into()));
     let details = |node| Some((node, replica_details(nodes, node, indexes, &recent)?));
     let mut running = nodes.nodes().filter_map(|node| running_replica(nodes, node));
     let uses_leases = running.any(|replica| replica.raft().config().lease.is_some());
@@ -168,8 +178,7 @@ pub fn group(
         written_values: recent.written_values.clone(),
         has_appends: recent.has_appends,
         requests: recent.requests(session, lab.metrics.client.last_stale_read_start),
-        message_labels: labels.take(MAX_LABELLED_MESSAGES).collect(),
-        votes_in_flight: votes_in_flight(session, nodes),
+        message_labels: questions.chain(labels.take(MAX_LABELLED_MESSAGES)).collect(),
         clock_drift_ppm: nodes.nodes().map(|node| (node, nodes.drift_ppm(node))).collect(),
         lost_entry: lost_entry(nodes, &recent),
         has_lost_write: lab.metrics.common.ledger.lost() > 0,
@@ -216,16 +225,6 @@ fn client_details(
             _ => None,
         },
     })
-}
-
-fn votes_in_flight(session: &Session, nodes: ClusterView<'_, Process>) -> Vec<VoteInFlight> {
-    let in_flight = session.playback_run().world.in_flight();
-    let votes = in_flight.filter(|sent| nodes.contains(sent.from)).filter_map(|sent| {
-        let Message::Raft(message) = sent.message.get::<Process>()? else { return None };
-        matches!(message.body, raft::Body::Vote { granted: true, pre_vote: false, .. })
-            .then_some(VoteInFlight { voter: sent.from, candidate: sent.to })
-    });
-    votes.collect()
 }
 
 /// The leader's lease or a follower's promise; `None` if the node has neither.
@@ -290,7 +289,10 @@ fn replica_details(
         });
         let value =
             command.and_then(|command| command.ops.first()?.value.as_ref()).map(Value::short_label);
-        Some((index, LabelledEntry { label, term: entry.term.0, is_duplicate, request, value }))
+        let id = raft::EntryId::new(Index(index), entry.term);
+        let is_synced = disk.is_some_and(|disk| disk.covers(id));
+        let term = entry.term.0;
+        Some((index, LabelledEntry { label, term, is_synced, is_duplicate, request, value }))
     });
     let items = replica.into_iter().flat_map(|replica| replica.store().items());
     let listed = items.filter(|item| item.value != Value::Tombstone).take(MAX_LISTED_KEYS);
@@ -302,6 +304,8 @@ fn replica_details(
         session_table: sessions.take(MAX_LISTED_SESSIONS).collect(),
         age_micros: safe_time.map(|time| nodes.clock(node).0.saturating_sub(time.0)),
         entries: entries.collect(),
+        erased_entries: recent.erased_entries(node, indexes, nodes.node_table()),
+        received_votes: recent.received_votes(node),
         snapshot_end: snapshot.map_or(0, |snapshot| snapshot.last_included.index.0),
         state: listed.map(|item| (item.key.text().into(), item.value.short_label())).collect(),
         read: replica.and_then(|replica| read_progress(replica, node, recent)),
@@ -323,7 +327,7 @@ fn read_progress(
         Some(ReadCondition::ReadIndex { .. }) => "read waits for the leader".into(),
         None => return None,
     };
-    Some(ReadProgress { text, is_waiting: true })
+    Some(ReadProgress { text, is_waiting: true, ..ReadProgress::default() })
 }
 
 /// The first index at which the leader lacks an entry that was committed, which Raft's Leader
@@ -382,6 +386,28 @@ mod tests {
             assert_eq!(group.requests.values().any(|request| request.is_stale), is_stale);
             assert_eq!(group.lost_entry, None);
         }
+    }
+
+    #[test]
+    fn an_entry_is_in_memory_until_its_sync_completes() {
+        for (millis, is_synced) in [(520, false), (600, true)] {
+            let group = group_at(millis, "at 400ms disk sync 50ms\nat 500ms c1: put x 2");
+            let leader = group.replicas.values().next().unwrap();
+            assert_eq!(leader.entries[&3].is_synced, is_synced);
+        }
+    }
+
+    #[test]
+    fn a_leader_keeps_the_votes_that_it_received() {
+        let group = group_at(500, "");
+        assert_eq!(group.replicas.values().next().unwrap().received_votes.len(), 2);
+    }
+
+    #[test]
+    fn an_erased_entry_is_remembered() {
+        let script = "at 400ms partition n1 c1 | n2 n3\nat 410ms c1: put x 2\nat 2s heal";
+        let group = group_at(2_900, script);
+        assert_eq!(group.replicas.values().next().unwrap().erased_entries[&3], "x = 2");
     }
 
     #[test]

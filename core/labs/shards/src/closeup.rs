@@ -10,12 +10,14 @@ mod groups;
 mod log;
 mod messages;
 mod migration;
+mod network_card;
 
 pub use clients::{ClientCard, LatestRequest, RequestState};
 pub use groups::{CopyRole, GroupCard, KeyRow, KeyState, ReplicaView, ShardCopy};
 pub use log::LogEntryView;
 pub use messages::{Endpoint, TravellingMessage};
-pub use migration::{MoveStep, MoveView};
+pub use migration::{MoveStep, MoveView, PendingMove};
+pub use network_card::{CARD_WINDOW, CompletedRequest, NetworkCard, Transmission};
 
 use crate::configuration::{Configuration, ShardId};
 use crate::metrics::ShardMetrics;
@@ -37,6 +39,8 @@ const MAX_CLIENTS: usize = 2;
 const MAX_SHARDS: usize = 8;
 const MAX_MAP_VERSIONS: usize = 4;
 const MAX_LOST_WRITES: usize = 3;
+/// Bounds each search of the trace, such as that for the request of a client that has long been idle.
+const MAX_SEARCHED_EVENTS: u32 = 20_000;
 /// The ledger counts lost keys but does not list them, so each frame must search for them.
 /// Beyond this many keys, the picture may give only their number.
 const MAX_KEYS_SEARCHED_FOR_LOSS: usize = 2_000;
@@ -67,6 +71,9 @@ pub struct StoreCloseup {
     pub request_count: u64,
     /// The oldest unfinished migration, or else the latest.
     pub migration: Option<MoveView>,
+    pub pending_move: Option<PendingMove>,
+    /// Set if exactly one node has a network card with a limited rate.
+    pub network_card: Option<NetworkCard>,
     /// A sample of the writes that are lost now, such as `x = 2`.
     pub lost_writes: Vec<String>,
     /// The most keys that have lacked their acknowledged write at once.
@@ -244,6 +251,8 @@ pub fn store_closeup(session: &Session, cluster: usize) -> Option<StoreCloseup> 
         ranges: scene.ranges(&requests),
         request_count: requests.values().sum(),
         migration: scene.migration(&messages),
+        pending_move: scene.pending_move(),
+        network_card: scene.network_card(),
         messages,
         lost_writes: scene.lost_keys.iter().map(|key| scene.describe_lost_write(key)).collect(),
         peak_lost_keys: scene.view.metrics.common.ledger.peak_lost(),

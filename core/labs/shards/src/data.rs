@@ -131,6 +131,11 @@ impl ShardData {
         self.dedup_table.len()
     }
 
+    /// The sequence number of each client's latest request, by which a retry is recognized.
+    pub fn recorded_ops(&self) -> impl Iterator<Item = u32> {
+        self.dedup_table.to_map().into_values().map(|entry| entry.op)
+    }
+
     #[must_use]
     pub fn bytes(&self) -> u64 {
         const HEADER_BYTES: u64 = 16;

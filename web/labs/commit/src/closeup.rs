@@ -7,6 +7,7 @@
 //! or the coordinator's replicas.
 
 mod actors;
+mod audit;
 mod clocks;
 mod diagram;
 mod labels;
@@ -18,13 +19,14 @@ mod replicas;
 mod saga;
 
 use leptos::prelude::*;
+use shardlab_lab_commit::closeup::evidence::{AuditView, latest_audit};
 use shardlab_lab_commit::closeup::{BankDetails, details};
 use shardlab_lab_commit::inspect::BankView;
 use shardlab_lab_commit::timeline::{TransferStatus, TransferView};
 use shardlab_layout::picture::model::Node;
 use shardlab_layout::wording::readable;
 use shardlab_ui::closeup::marks::highlights_part;
-use shardlab_ui::closeup::{is_hidden, publish_name_colors};
+use shardlab_ui::closeup::{CloseupOptions, is_hidden, publish_name_colors};
 use shardlab_ui::picture::watch_nodes;
 use shardlab_ui::player::{Player, Target};
 
@@ -44,6 +46,7 @@ struct Scene {
     nodes: Memo<Vec<Node>>,
     names: Memo<AccountNames>,
     shows_logs: Memo<bool>,
+    audit: Memo<AuditView>,
 }
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
@@ -62,7 +65,11 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     // Percolator's columns show all that its shards have on disk.
     let shows_logs = Memo::new(move |_| details.read().percolator.is_empty() && !hides("logs"));
     let nodes = watch_nodes(player, cluster);
-    let scene = Scene { player, cluster, bank, transfer, details, nodes, names, shows_logs };
+    let audit = Memo::new(move |_| {
+        player.coarse_revision.track();
+        player.read(|session| latest_audit(session, cluster))
+    });
+    let scene = Scene { player, cluster, bank, transfer, details, nodes, names, shows_logs, audit };
     publish_name_colors(move || {
         bank.get().map(|bank| machines::name_colors(&bank, &names.read())).unwrap_or_default()
     });
@@ -78,14 +85,15 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
                 {move || saga::plan(player, &details.read(), &names.read())}
                 {move || hides("diagram").then(|| replicas::coordinator_group(scene))}
                 {machines::cards(scene)}
-                {move || bank.get().map(|bank| totals(player, &bank, &details.read(), &names.read()))}
+                {move || bank.get().map(|bank| totals(scene, &bank, &details.read(), &names.read()))}
             </div>
         </div>
     }
     .into_any()
 }
 
-/// The highlighted transfer, or else the newest. In a busy bank the newest would change too often.
+/// The highlighted transfer, or else the newest of the followed client or of all. In a busy bank the
+/// newest would change too often.
 fn watch_transfer(player: Player, bank: Memo<Option<BankView>>) -> Memo<Option<TransferView>> {
     let sample = watch_shown(player, bank, RwSignal::new(None));
     Memo::new(move |_| {
@@ -96,7 +104,12 @@ fn watch_transfer(player: Player, bank: Memo<Option<BankView>>) -> Memo<Option<T
             _ => None,
         });
         let sample = sample.get().filter(|_| transfers.len() > MAX_QUIET_TRANSFERS);
-        highlighted.or_else(|| named(&sample?.name)).or(transfers.first()).cloned()
+        let followed =
+            CloseupOptions::parse(&player.text.read()).followed_client.and_then(|client| {
+                let prefix = format!("transfer {client}.");
+                transfers.iter().find(|transfer| transfer.name.starts_with(&prefix))
+            });
+        highlighted.or(followed).or_else(|| named(&sample?.name)).or(transfers.first()).cloned()
     })
 }
 
@@ -128,7 +141,14 @@ fn signed_dollars(amount: i64) -> String {
 }
 
 /// The sum that a reader would find, with the reason for any difference from the initial sum.
-fn totals(player: Player, bank: &BankView, details: &BankDetails, names: &AccountNames) -> AnyView {
+fn totals(scene: Scene, bank: &BankView, details: &BankDetails, names: &AccountNames) -> AnyView {
+    let player = scene.player;
+    // A chart of clocks draws the audit itself.
+    let audit = if details.clocks.is_none() && !scene.audit.read().progress.is_empty() {
+        Some(audit::card(player, &scene.audit.read(), bank, details, names))
+    } else {
+        audit::last_result(player, bank, details.is_audit_stale)
+    };
     let accounts = bank.shards.iter().flat_map(|shard| &shard.accounts);
     let sum: i64 = accounts.map(|account| account.balance).sum();
     let difference = dollars((sum - bank.initial_total).abs());
@@ -157,7 +177,7 @@ fn totals(player: Player, bank: &BankView, details: &BankDetails, names: &Accoun
                 <b>{format!("Total: {total}")}</b>" "{remark}
             </p>
             {stock_or_deadlock(player, bank, names)}
-            {audit(player, bank, details.is_audit_stale)}
+            {audit}
         </div>
     }
     .into_any()
@@ -172,19 +192,4 @@ fn stock_or_deadlock(player: Player, bank: &BankView, names: &AccountNames) -> O
     let stock = format!("{}, on all shards: {}", names.title(1), dollars(balance));
     let is_highlighted = highlights_part(player, "stock");
     Some(view! { <p class:fault=balance.is_negative() data-evidence=is_highlighted><b>{stock}</b></p> }.into_any())
-}
-
-/// The last audit's sum, shard by shard. An audit can be wrong by being inconsistent or by being
-/// stale.
-fn audit(player: Player, bank: &BankView, is_stale: bool) -> Option<AnyView> {
-    let audit = bank.audit_summary()?;
-    let is_wrong = is_stale || !audit.is_consistent;
-    let subtotals = Vec::from_iter(bank.audit_subtotals.iter().copied().map(dollars));
-    let sum = format!("{} = {}", subtotals.join(" + "), dollars(bank.audit_subtotals.iter().sum()));
-    let staleness = is_stale.then_some(" It missed a transfer that had already committed.");
-    let is_highlighted = highlights_part(player, "audit");
-    Some(
-        view! { <p class:fault=is_wrong data-evidence=is_highlighted>"The last audit read "<span class="bank-sum">{sum}"."</span>{staleness}</p> }
-            .into_any(),
-    )
 }

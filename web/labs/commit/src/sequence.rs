@@ -19,7 +19,9 @@ mod span;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use shardlab_lab_commit::sequence::{Delivery, LockChange, RowKind, SequenceRow, SequenceView};
+use shardlab_lab_commit::sequence::{
+    Delivery, LockChange, RowKind, SequenceRow, SequenceView, Subject,
+};
 use shardlab_layout::figure::{Figure, centered, text_width};
 use shardlab_layout::point::{Point, Rect, Size};
 use shardlab_layout::unit;
@@ -88,11 +90,17 @@ pub(crate) fn without_pending_retries(mut sequence: SequenceView) -> SequenceVie
             }
             RowKind::Message { delivery: Delivery::Lost, .. } => lost.push(row.clone()),
             RowKind::Restart => lost.clear(),
+            // The reply to a saga's repeated request keeps its own row.
+            _ if matches!(row.subject, Subject::ExecuteStep | Subject::Compensate) => lost.clear(),
             _ => {}
         }
         true
     });
     sequence
+}
+
+fn stops_node(kind: RowKind) -> bool {
+    matches!(kind, RowKind::Crash | RowKind::Pause)
 }
 
 fn column_of(sequence: &SequenceView, node: NodeId) -> usize {
@@ -291,14 +299,14 @@ impl Diagram<'_> {
         self.spans(node);
     }
 
-    /// Labels the first row of each moment, and every crash.
+    /// Labels the first row of each moment, and every crash or pause.
     fn time(&mut self, index: usize) {
         let label = |index: usize| match self.sequence.rows[index].elapsed.0 {
             0 => "start".to_owned(),
             micros => format!("+{}", unit::time(micros as f64)),
         };
-        let is_crash = self.sequence.rows[index].kind == RowKind::Crash;
-        if index == 0 || is_crash || label(index - 1) != label(index) {
+        let is_fault = stops_node(self.sequence.rows[index].kind);
+        if index == 0 || is_fault || label(index - 1) != label(index) {
             let text = label(index);
             self.figure.text("start small", 0.0, self.row_ys[index], text);
         }
@@ -330,7 +338,8 @@ impl Diagram<'_> {
             RowKind::ReplicaFault => ("box fault", ""),
             RowKind::Step { is_logged: true, .. } if self.shows_logs => ("box moved", "log: "),
             RowKind::Crash => ("solid fault", "✕ "),
-            RowKind::Step { .. } | RowKind::Restart => ("box", ""),
+            RowKind::Pause => ("solid fault", ""),
+            RowKind::Step { .. } | RowKind::Restart | RowKind::Resume => ("box", ""),
         };
         // The box at the top of a span says what the span means.
         let suffix = match row.kind {
@@ -348,7 +357,7 @@ impl Diagram<'_> {
         let bounds = centered(x, y, width, self.step_height);
         self.labels.insert(index, bounds);
         self.figure.rect(class, bounds, 5.0);
-        let text_class = if row.kind == RowKind::Crash { "strong on-solid" } else { "ink" };
+        let text_class = if stops_node(row.kind) { "strong on-solid" } else { "ink" };
         self.figure.text(text_class, x, y, label);
     }
 }

@@ -3,9 +3,12 @@
 //! Each row is one ID, in the order of issue. A line leads from it to its place among the sorted
 //! IDs, so the lines are parallel for a time-ordered scheme and tangled for a random one.
 //!
-//! Two other diagrams can replace this table: `pages` shows where new IDs land in an index, and
-//! `timeline` compares a single generator's IDs with its clock.
+//! Three other diagrams can replace this table: `bits` takes one ID apart, `pages` shows where new
+//! IDs land in an index, and `timeline` compares a single generator's IDs with its clock. In a
+//! task, `corrections` lets the learner choose when that clock is set back.
 
+mod bits;
+mod corrections;
 mod pages;
 mod timeline;
 
@@ -25,10 +28,6 @@ use crate::{Model, watch_model};
 /// The rows share the table's height. Up to this many, a new ID does not resize the earlier ones.
 const MIN_ROWS: usize = 6;
 const MAX_ROWS: usize = 9;
-/// This much of a UUID covers the time of version 7.
-const MAX_LEADING_CHARS: usize = 13;
-/// An abbreviated number keeps at least this many digits.
-const MIN_TRAILING_DIGITS: usize = 7;
 const MAX_MACHINES: usize = 6;
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
@@ -52,6 +51,7 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
                 <span hidden=move || hidden_machines() == 0>"+ "{hidden_machines}" more"</span>
             </div>
             {move || diagram(player, &model.read())}
+            {corrections::gaps(player)}
             <p data-tone=move || headline.read().tone.class()>{move || headline.get().text}"."</p>
         </div>
     }
@@ -111,11 +111,17 @@ fn issuer_color(id: &IdView) -> String {
     hue_color(id.worker_id.saturating_sub(1) as usize)
 }
 
-/// The index pages if a lesson asks for them and they can be drawn, else the timeline if it suits
-/// the run, and otherwise the table.
+/// The bits or the index pages if a lesson asks for them and they can be drawn, else the timeline
+/// if it suits the run, and otherwise the table.
 fn diagram(player: Player, model: &Model) -> AnyView {
-    let index = highlights_part(player, "pages").then(|| pages::index(model)).flatten();
-    index.or_else(|| timeline::chart(player, model)).unwrap_or_else(|| table(player, model))
+    let requested = if highlights_part(player, "bits") {
+        bits::latest_id(model)
+    } else if highlights_part(player, "pages") {
+        pages::index(model)
+    } else {
+        None
+    };
+    requested.or_else(|| timeline::chart(player, model)).unwrap_or_else(|| table(player, model))
 }
 
 /// The latest IDs twice, as issued and as sorted, with a line between the two places of each.
@@ -139,8 +145,7 @@ fn table(player: Player, model: &Model) -> AnyView {
     });
     let mut sorted = Vec::from_iter(ids);
     sorted.sort_by_key(|id| id.bytes);
-    let texts = Vec::from_iter(ids.iter().map(|id| id.text.as_str()));
-    let sorted = sorted.into_iter().map(|id| sorted_row(player, id, abbreviated(&id.text, &texts)));
+    let sorted = sorted.into_iter().map(|id| sorted_row(player, model, id));
     let is_unsorted = highlights_part(player, "issued only");
     view! {
         <div class="id-closeup-table" class:issued-only=is_unsorted style=("--rows", rows.to_string())>
@@ -177,23 +182,10 @@ fn issued_row(model: &Model, id: &IdView, is_highlighted: bool) -> AnyView {
     .into_any()
 }
 
-/// Keeps the part of a long ID that decides its order: the front of a UUID, or the digits of a
-/// number from the first one in which `all` differ.
-fn abbreviated(text: &str, all: &[&str]) -> String {
-    if text.len() <= MAX_LEADING_CHARS || !text.is_ascii() {
-        return text.to_owned();
-    }
-    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return format!("{}…", &text[..MAX_LEADING_CHARS]);
-    }
-    let is_shared = |length: &usize| all.iter().all(|other| other.starts_with(&text[..*length]));
-    match (1..=text.len() - MIN_TRAILING_DIGITS).rfind(is_shared) {
-        Some(length) => format!("…{}", &text[length..]),
-        None => text.to_owned(),
-    }
-}
-
-fn sorted_row(player: Player, id: &IdView, text: String) -> AnyView {
+/// Repeats the fields of the issued row. The ID's usual text would hide why it sorts where it does.
+fn sorted_row(player: Player, model: &Model, id: &IdView) -> AnyView {
+    let parts = wording::id_parts(model.scheme, u128::from_be_bytes(id.bytes));
+    let text = Vec::from_iter(parts.into_iter().map(|part| part.value)).join(" · ");
     let is_duplicate = id.order == IdOrder::Duplicate;
     let is_highlighted = player.is_highlighted(&Target::Row(id.text.clone()))
         || (is_duplicate && highlights_part(player, "duplicates"));
@@ -205,15 +197,4 @@ fn sorted_row(player: Player, id: &IdView, text: String) -> AnyView {
         </li>
     }
     .into_any()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn abbreviation_drops_only_the_digits_that_all_ids_share() {
-        let ids = ["2006515713442844672", "2006515713457038976"];
-        assert_eq!(abbreviated(ids[0], &ids), "…42844672");
-    }
 }

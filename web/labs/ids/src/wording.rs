@@ -67,7 +67,7 @@ pub(crate) fn tile_lines(parts: &[IdPart], issuer: &str, width: f64) -> [String;
 }
 
 /// Keeps all milliseconds, since they decide the order of IDs.
-fn seconds(millis: i64) -> String {
+pub(crate) fn seconds(millis: i64) -> String {
     let sign = if millis < 0 { "−" } else { "" };
     format!("{sign}{}.{:03}", millis.abs() / 1_000, millis.abs() % 1_000)
 }
@@ -117,7 +117,13 @@ pub(crate) fn totals(ids: &GeneratorsView) -> [Note; TOTAL_COUNT] {
 pub(crate) fn headline(model: &Model) -> Note {
     let has = |order: IdOrder| model.ids.recent.iter().any(|id| id.order == order);
     if has(IdOrder::Duplicate) {
-        let cause = if model.scheme.epoch().is_some() {
+        let is_cloned = model.ids.recent.iter().any(|id| {
+            let embedded = model.scheme.node_id(u128::from_be_bytes(id.bytes));
+            embedded.is_some_and(|number| number != u64::from(id.worker_id))
+        });
+        let cause = if is_cloned {
+            "Machines share a number"
+        } else if model.scheme.epoch().is_some() {
             "A clock is repeating the past"
         } else {
             "The counters overlap"
@@ -131,6 +137,10 @@ pub(crate) fn headline(model: &Model) -> Note {
     }
     if has(IdOrder::OutOfOrder) {
         return Note::new(Tone::Waiting, disorder(model));
+    }
+    let shown_from = model.ids.generated.saturating_sub(model.ids.recent.len() as u64);
+    if model.ids.recent_refusals.last().is_some_and(|refusal| refusal.earlier_ids >= shown_from) {
+        return Note::new(Tone::Fault, "Some requests were refused, and got no ID".to_owned());
     }
     let text = if model.ids.recent.is_empty() {
         "No ID has been issued yet"

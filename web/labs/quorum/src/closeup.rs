@@ -29,6 +29,7 @@ use shardlab_ui::replica_board::{
 const MAX_COUNTERS: usize = 4;
 /// Further siblings of a copy are only counted.
 const MAX_SIBLINGS: usize = 3;
+const GOSSIP_LABEL: &str = "my counters";
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     let insets = (tree::merkle_inset(player, cluster), causality::causality_inset(player, cluster));
@@ -54,7 +55,10 @@ fn board(context: BoardContext<'_>) -> Board {
         colors: cluster.written_values.iter().cloned().zip((0..).map(hue_color)).collect(),
         requests: cluster.requests.clone(),
         lost_messages: lost_messages(context, |seq| {
-            model::sent_label(context.session, context.cluster, seq)
+            let label = model::sent_label(context.session, context.cluster, seq)?;
+            // Lost gossip is routine, unless the narration points to a loss.
+            let shows_losses = context.parts().any(|part| part.starts_with("lost "));
+            Some(if label.is_empty() && shows_losses { GOSSIP_LABEL.to_owned() } else { label })
         }),
         message_labels: cluster.message_labels.clone(),
         clock_drift_ppm: cluster.clock_drift_ppm.clone(),
@@ -188,8 +192,15 @@ impl Table<'_> {
     }
 
     fn add_hints(self, board: &mut Board) {
-        let heading = Tile::new("strong hints", "Hints").caption("kept for others");
+        let heading = Tile::new("strong hints", "Hints").caption("on disk, for others");
         self.add_column(board, heading, |node| {
+            if node.hints.is_empty() && !node.awaited_replicas.is_empty() {
+                let names = node.awaited_replicas.iter().map(|replica| self.context.name(*replica));
+                let text = format!("waiting for {}", Vec::from_iter(names).join(", "));
+                return Tile::new("hints waiting", text)
+                    .caption("in memory only")
+                    .highlight(self.context.has_part_on("hints", node.id));
+            }
             if node.hints.is_empty() {
                 return Tile::new("hints absent", "");
             }
@@ -356,7 +367,7 @@ impl Table<'_> {
             });
         }
         for label in board.message_labels.values_mut().filter(|label| label.is_empty()) {
-            "my counters".clone_into(label);
+            GOSSIP_LABEL.clone_into(label);
         }
         let legend = "Each row shows the highest heartbeat counters that its node has heard of.";
         board.footer.extend(only_peer.is_none().then(|| Tile::new("", legend)));

@@ -9,6 +9,7 @@
 
 mod columns;
 mod election;
+mod leases;
 mod overlap;
 
 use std::collections::BTreeMap;
@@ -16,15 +17,14 @@ use std::ops::RangeInclusive;
 
 use leptos::prelude::*;
 use shardlab_lab_raft::closeup::{
-    self as model, GroupCloseup, LeasePeriod, ReplicaDetails, Topic, VoteInFlight,
+    self as model, GroupCloseup, LabelledEntry, ReplicaDetails, Topic,
 };
 use shardlab_lab_raft::view_model::{self, ReplicaView};
 use shardlab_layout::picture::model::hue_color;
-use shardlab_layout::unit;
 use shardlab_ui::player::session::NodeId;
 use shardlab_ui::player::{Player, Target};
 use shardlab_ui::replica_board::{
-    Board, BoardContext, Card, Tile, TimeAxis, Timer, lost_messages, replica_board,
+    Board, BoardContext, Card, Tile, Timer, lost_messages, replica_board,
 };
 
 use crate::appearance::{ReplicaState, vote_tally};
@@ -60,7 +60,7 @@ fn board(context: BoardContext<'_>) -> Board {
     let shows_election = context.has_part("election") || context.always_shows("election");
     let group =
         model::group(context.session, context.cluster, &indexes, topic(context, shows_election));
-    let axis = lease_axis(context, &group);
+    let axis = leases::axis(context, &group);
     let columns = extra_columns(context, &group, &replicas, has_voters);
     let has_log = !context.hides("log");
     let has_terms = !context.hides("terms");
@@ -72,8 +72,8 @@ fn board(context: BoardContext<'_>) -> Board {
     }));
     let rows = members.iter().map(|row| {
         let mut card = row.card(&replicas);
-        if let Some((axis, periods)) = axis.as_ref().zip(group.lease_periods.as_ref()) {
-            card.cells.push(row.lease_track(axis, periods.get(&row.replica.id)));
+        if let Some(axis) = &axis {
+            card.cells.push(leases::track(axis, *row, &members));
         } else if has_log {
             card.cells.extend(row.log(&indexes));
         }
@@ -84,9 +84,10 @@ fn board(context: BoardContext<'_>) -> Board {
     let (corner, mut headings) = match &axis {
         Some(axis) => ("True time", vec![axis.scale()]),
         None if !has_log => ("", Vec::new()),
-        None => {
-            ("Log index", indexes.clone().map(|index| Tile::new("", index.to_string())).collect())
-        }
+        None => (
+            "Log index",
+            indexes.clone().map(|index| index_heading(context, &members, index)).collect(),
+        ),
     };
     headings.extend(columns.iter().map(|column| column.heading()));
     let mut board = Board {
@@ -97,13 +98,20 @@ fn board(context: BoardContext<'_>) -> Board {
         rows,
         colors: name_colors(&group, has_terms),
         lost_messages: lost_messages(context, |seq| {
-            model::sent_label(context.session, context.cluster, seq)
+            let known = group.message_labels.get(&seq).cloned();
+            known.or_else(|| model::sent_label(context.session, context.cluster, seq))
         }),
         client_notes: client_notes(context, &group, has_sessions),
         requests: group.requests.clone(),
         message_labels: group.message_labels.clone(),
         clock_drift_ppm: group.clock_drift_ppm.clone(),
     };
+    if group.lost_entry.is_some() {
+        // A read that misses a lost write is wrong, but "stale" would promise that the write exists.
+        for request in board.requests.values_mut() {
+            request.has_failed |= std::mem::take(&mut request.is_stale);
+        }
+    }
     if shows_election {
         election::draw(&mut board, &members, &replicas);
     }
@@ -113,6 +121,20 @@ fn board(context: BoardContext<'_>) -> Board {
         overlap::draw(&mut board, &members, index);
     }
     board
+}
+
+/// On request, the heading of a column counts the disks that hold the newest leader's entry.
+fn index_heading(context: BoardContext<'_>, rows: &[Row<'_>], index: u64) -> Tile {
+    let leader =
+        rows.iter().filter(|row| row.replica.is_leader()).max_by_key(|row| row.replica.term);
+    let entry = leader.and_then(|leader| leader.details.entries.get(&index));
+    let Some(entry) = entry.filter(|_| context.has_part(&format!("copies {index}"))) else {
+        return Tile::new("", index.to_string());
+    };
+    let copies = rows.iter().filter_map(|row| row.details.entries.get(&index));
+    let synced = copies.filter(|copy| copy.term == entry.term && copy.is_synced).count();
+    let look = if synced > rows.len() / 2 { "count good" } else { "count waiting" };
+    Tile::new(look, index.to_string()).caption(format!("on {synced} of {} disks", rows.len()))
 }
 
 /// The colors that the narration shares with the picture: those of the terms, or else of the values.
@@ -147,6 +169,8 @@ fn topic(context: BoardContext<'_>, shows_election: bool) -> Topic {
         if context.hides("votes") { Topic::Terms } else { Topic::Election }
     } else if context.has_part("checks") {
         Topic::LogChecks
+    } else if context.has_part("commit index") {
+        Topic::Commits
     } else {
         Topic::Log
     }
@@ -184,19 +208,6 @@ fn extra_columns(
         age_limit.map(|limit_micros| Column::Age { limit_micros }),
     ];
     columns.into_iter().flatten().collect()
-}
-
-/// `None` if the log is drawn instead, because the group has no leases or entries are highlighted.
-fn lease_axis(context: BoardContext<'_>, group: &GroupCloseup) -> Option<TimeAxis> {
-    let shows_log = context.has_part("log")
-        || context.highlights.iter().any(|target| matches!(target, Target::Entries { .. }));
-    let periods = group.lease_periods.as_ref().filter(|_| !shows_log)?;
-    let now = context.snapshot.now.0;
-    // A period that ended long ago would squeeze the others.
-    let recent = periods.values().filter(|period| {
-        now.saturating_sub(period.micros.end) <= period.local_micros.saturating_mul(2)
-    });
-    Some(TimeAxis::covering(now, recent.map(|period| period.micros.clone())))
 }
 
 /// The end of the longest log, or an earlier stretch if that is needed to show a highlighted entry.
@@ -243,7 +254,12 @@ fn verdict(
 fn legend(context: BoardContext<'_>, rows: &[Card], group: &GroupCloseup) -> Vec<Tile> {
     let has_cell =
         |look: &str| rows.iter().flat_map(|row| &row.cells).any(|cell| cell.look == look);
-    let has_badge = |cell: &Tile| cell.parts.iter().any(|part| part.look == "badge");
+    let has_mark = |look: &str| {
+        rows.iter()
+            .flat_map(|row| &row.cells)
+            .flat_map(|cell| &cell.parts)
+            .any(|part| part.look == look)
+    };
     let has_heartbeats =
         group.message_labels.values().any(String::is_empty) && !context.hides("traffic");
     let marks = [
@@ -251,8 +267,10 @@ fn legend(context: BoardContext<'_>, rows: &[Card], group: &GroupCloseup) -> Vec
         (has_cell("value filled"), "legend filled", "committed"),
         (has_cell("value outline"), "legend outline", "not known to be committed"),
         (has_cell("value"), "legend stored", "on a crashed node's disk"),
+        (has_mark("mark memory"), "legend memory", "only in memory"),
+        (has_mark("mark disk"), "legend disk", "on disk"),
         (has_cell("covered"), "legend covered", "in the snapshot"),
-        (rows.iter().flat_map(|row| &row.cells).any(has_badge), "legend badge", "t1 = term 1"),
+        (has_mark("badge"), "legend badge", "t1 = term 1"),
         (has_heartbeats, "legend dot", "heartbeat"),
     ];
     let shown = marks.into_iter().filter(|(is_shown, ..)| *is_shown);
@@ -287,7 +305,12 @@ impl Row<'_> {
     fn card(self, group: &[ReplicaView]) -> Card {
         let term =
             Tile::new("", format!("term {}", self.replica.term)).highlight(self.has_part("term"));
-        let notes = [self.role(), self.has_terms.then_some(term), self.vote(group), self.read()];
+        let notes = [
+            self.role(),
+            self.has_terms.then_some(term),
+            self.vote(group),
+            self.read().or_else(|| self.confirmation()),
+        ];
         Card {
             id: self.replica.id,
             hue: term_hue(self.replica.term).filter(|_| self.has_terms),
@@ -303,24 +326,6 @@ impl Row<'_> {
     fn log(self, indexes: &RangeInclusive<u64>) -> Vec<Tile> {
         let cell = |index| self.cell(index, *indexes.start()).highlight(self.is_highlighted(index));
         indexes.clone().map(cell).collect()
-    }
-
-    /// A leader's lease or a follower's promise. The bar spans true time, whereas its label gives
-    /// the length on the node's own clock, so a slow clock shows as a bar that is too long.
-    fn lease_track(self, axis: &TimeAxis, period: Option<&LeasePeriod>) -> Tile {
-        let is_leader = self.replica.is_leader();
-        let name = if is_leader { "lease" } else { "promise" };
-        let bar = period.map(|period| {
-            let length = unit::time(period.local_micros as f64);
-            if period.micros.end <= self.context.snapshot.now.0 {
-                axis.bar("expired", format!("{name} expired"), &period.micros)
-            } else if is_leader {
-                axis.bar("lease", format!("lease: {length}"), &period.micros)
-            } else {
-                axis.bar("promise", format!("no vote for {length}"), &period.micros)
-            }
-        });
-        Tile { hue: term_hue(self.replica.term), ..axis.track(bar) }.highlight(self.has_part(name))
     }
 
     fn role(self) -> Option<Tile> {
@@ -350,7 +355,9 @@ impl Row<'_> {
                 Tile::new("waiting", format!("{} would vote", vote_tally(replica)))
             }
             _ if !is_highlighted && (!is_undecided || self.context.hides("votes")) => return None,
-            ReplicaState::Leader => Tile::new("good", self.winning_tally(group)?),
+            ReplicaState::Leader => Tile::new("good", self.winning_tally()?),
+            // A leader that has stepped down still remembers its own vote, which explains nothing.
+            _ if !is_highlighted && replica.voted_for == Some(replica.id) => return None,
             _ => match (replica.voted_for, refused) {
                 (Some(chosen), _) => {
                     Tile::new("", format!("voted for {}", self.context.name(chosen)))
@@ -365,22 +372,26 @@ impl Row<'_> {
         Some(tile.highlight(is_highlighted))
     }
 
-    /// Reconstructs a leader's tally from the voters' state, without the votes that are still on the
-    /// network. `None` once a voter has entered a later term: it has then forgotten its vote, and the
-    /// rest would look like too few.
-    fn winning_tally(self, group: &[ReplicaView]) -> Option<String> {
-        let leader = self.replica;
-        let received = group.iter().filter(|voter| self.has_vote_of(voter));
-        let is_current = group.iter().all(|voter| voter.term <= leader.term);
-        is_current.then(|| format!("{} of {} votes", received.count(), leader.voters.len()))
+    /// `None` if the election lies so far back that the scanned events lack some of its votes.
+    fn winning_tally(self) -> Option<String> {
+        let voters = &self.replica.voters;
+        let votes = voters.iter().filter(|voter| self.has_vote_of(**voter)).count();
+        (votes > voters.len() / 2).then(|| format!("{votes} of {} votes", voters.len()))
     }
 
-    /// Whether `voter` has voted for this replica in its present term, and the vote is not in flight.
-    fn has_vote_of(self, voter: &ReplicaView) -> bool {
-        let vote = VoteInFlight { voter: voter.id, candidate: self.replica.id };
-        voter.term == self.replica.term
-            && voter.voted_for == Some(self.replica.id)
-            && !self.group.votes_in_flight.contains(&vote)
+    /// Whether the vote of `voter` has reached this replica in its latest election.
+    fn has_vote_of(self, voter: NodeId) -> bool {
+        voter == self.replica.id || self.details.received_votes.contains(&voter)
+    }
+
+    /// Marks a follower whose confirmation of a highlighted read has reached the leader.
+    fn confirmation(self) -> Option<Tile> {
+        let has_confirmed = self.group.replicas.iter().any(|(leader, details)| {
+            let mut voters = details.read.iter().flat_map(|read| &read.confirmed_by);
+            self.context.has_part_on("read", *leader)
+                && voters.any(|voter| *voter == self.replica.id)
+        });
+        has_confirmed.then(|| Tile::new("good", "✓ confirmed"))
     }
 
     /// A read that has been answered is shown only on request.
@@ -449,8 +460,26 @@ impl Row<'_> {
         // The style sheet shows this short form in a cell that is too small for the caption.
         let badge =
             caption.starts_with("term").then(|| Tile::new("badge", format!("t{}", entry.term)));
-        let parts = Vec::from_iter(badge);
+        let parts = Vec::from_iter(badge.into_iter().chain(self.mark(index, entry)));
         Tile { hue, description, caption, parts, ..Tile::new(look, &entry.label) }
+    }
+
+    /// A remark within an entry, for the lessons that ask for it. There is room for only one.
+    fn mark(self, index: u64, entry: &LabelledEntry) -> Option<Tile> {
+        let shows_copies = self.context.always_shows("copies");
+        let erased = self.details.erased_entries.get(&index);
+        let read = self.details.read.as_ref().filter(|_| self.has_part("read index"));
+        if let Some(label) = erased.filter(|_| shows_copies || self.has_part("erased")) {
+            Some(Tile::new("mark erased fault", label))
+        } else if read.is_some_and(|read| read.read_index == Some(index)) {
+            Some(Tile::new("mark pointer", "read index"))
+        } else if !shows_copies {
+            None
+        } else if entry.is_synced {
+            Some(Tile::new("mark disk", "on disk"))
+        } else {
+            Some(Tile::new("mark memory", "in memory"))
+        }
     }
 
     /// The cell at an index for which the log has no entry, because a snapshot has replaced it or

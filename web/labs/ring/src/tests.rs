@@ -26,7 +26,13 @@ pub(crate) fn finished(scenario: &str) -> Session {
 
 fn closeup_marks(session: &Session) -> Vec<Mark> {
     let map = key_map(session, 0).unwrap();
-    let subject = Subject { map: &map, statuses: &BTreeMap::new(), highlights: &[], inputs: &[] };
+    let subject = Subject {
+        map: &map,
+        statuses: &BTreeMap::new(),
+        highlights: &[],
+        inputs: &[],
+        total_moved: 0,
+    };
     lay_out(subject, Size { width: 1_200.0, height: 500.0 }).marks
 }
 

@@ -8,6 +8,7 @@ mod groups;
 mod key_line;
 mod maps;
 mod network;
+mod network_card;
 mod style;
 mod summary;
 
@@ -16,17 +17,13 @@ use std::collections::BTreeMap;
 use leptos::prelude::*;
 use shardlab_lab_shards::closeup::{RequestState, StoreCloseup, store_closeup};
 use shardlab_layout::picture::model::hue_color;
-use shardlab_ui::closeup::{
-    CloseupOptions, is_in_course, publish_message_labels, publish_name_colors,
-};
+use shardlab_ui::closeup::{CloseupOptions, publish_message_labels, publish_name_colors};
 use shardlab_ui::player::Player;
 
-use style::{Cards, MapStyle, Style};
+use style::{Cards, MapStyle, Style, Vocabulary};
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
-    let is_in_course = is_in_course();
-    let style =
-        Memo::new(move |_| Style::new(&CloseupOptions::parse(&player.text.read()), is_in_course));
+    let style = Memo::new(move |_| Style::new(&CloseupOptions::parse(&player.text.read())));
     let store = player.watch_sampled(move |session| {
         let mut store = store_closeup(session, cluster).unwrap_or_default();
         let options = CloseupOptions::parse(session.text());
@@ -56,7 +53,9 @@ fn picture(player: Player, store: Memo<StoreCloseup>, style: Style) -> AnyView {
     view! {
         <div class="kv-closeup" class:kv-large-map={style.maps == MapStyle::Large}
             class:kv-no-maps={style.maps == MapStyle::Hidden}
-            class:kv-products=style.words.is_product() data-role="shards-closeup">
+            class:kv-products=style.words.is_product()
+            class:kv-router-below={style.words == Vocabulary::Vitess} data-role="shards-closeup">
+            {move || store.read().network_card.as_ref().map(network_card::chart)}
             {move || key_line::line(player, &store.read(), style)}
             {key_line::split_sliders()}
             {move || maps::row(player, &store.read(), style)}
@@ -70,11 +69,14 @@ fn picture(player: Player, store: Memo<StoreCloseup>, style: Style) -> AnyView {
 
 fn remove_values_from_texts(store: &mut StoreCloseup) {
     for message in &mut store.messages {
-        message.text = style::without_values(&message.text);
+        message.text = style::without_values(&style::request_without_value(&message.text));
     }
     for request in store.clients.iter_mut().filter_map(|client| client.request.as_mut()) {
-        if let RequestState::Answered { answer, .. } = &mut request.state {
-            *answer = style::without_values(answer);
+        request.text = style::request_without_value(&request.text);
+        if let RequestState::Answered { answer, .. } = &mut request.state
+            && answer.contains(" = ")
+        {
+            *answer = "found".to_owned();
         }
     }
 }

@@ -57,7 +57,8 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     let outcome =
         Memo::new(move |_| database.read().as_ref().and_then(verdict::verdict).unwrap_or_default());
     let sums = move || {
-        let is_shown = shows(player, "versions") || highlights_part(player, "sum");
+        let is_kept = shows(player, "versions") && !is_hidden(&player.text.read(), "sums");
+        let is_shown = is_kept || highlights_part(player, "sum");
         database.read().as_ref().filter(|_| is_shown).and_then(|db| sums::sums(player, db))
     };
     let graph = move || {

@@ -5,9 +5,10 @@
 //!
 //! A card of a small cluster lists its keys as chips, each with a note such as `moved from n2`.
 //! With many keys it has a bar instead. All bars share one scale, and the part of a bar that the
-//! latest change brought to the node is marked.
+//! latest change brought to the node is marked. A node's limit is a line across its bar, or an empty
+//! slot for each key that would still fit.
 
-use shardlab_placement_view::{KeyMap, NodeLoad, PlacedKey, Scheme};
+use shardlab_placement_view::{KeyMap, PlacedKey, Scheme};
 
 use super::{Action, CHIP_HEIGHT, Mark, Scene, Subject};
 use crate::picture::model::{Note, Tone};
@@ -148,10 +149,33 @@ pub(super) fn draw_column(
 /// The number of keys that fills a bar. It is a round number, so that a small change in the
 /// fullest node does not rescale all bars.
 pub(super) fn full_scale(map: &KeyMap) -> u64 {
-    let fullest = map.nodes.iter().map(|node| node.copies).max().unwrap_or(0).max(10);
-    let tenth = 10_u64.pow(fullest.ilog10() - 1);
+    round_up(map.nodes.iter().map(|node| node.copies).max().unwrap_or(0))
+}
+
+/// The number of keys that fills a bar on a card.
+fn card_scale(subject: Subject<'_>) -> u64 {
+    let map = subject.map;
+    let least = match subject.largest_key_limit() {
+        // A limit must fit on the card even if every node is below it.
+        Some(limit) => limit + limit / 10,
+        // The shares of a ring are often uneven. Room for two and a half times the average lets
+        // the bars keep their scale while the shares even out.
+        None if matches!(map.scheme, Scheme::Ring(_)) => {
+            // A crash must not rescale the bars either, so lost copies count too.
+            let total = map.key_count * map.replicas as u64;
+            round_up(total.min(total * 5 / (2 * map.nodes.len() as u64)))
+        }
+        None => 0,
+    };
+    full_scale(map).max(least)
+}
+
+/// The first of 15, 20, 30, 50, 75, 100, 150 and so on that holds `count`.
+fn round_up(count: u64) -> u64 {
+    let count = count.max(10);
+    let tenth = 10_u64.pow(count.ilog10() - 1);
     let mut scales = [15, 20, 30, 50, 75].into_iter().map(|tenths| tenths * tenth);
-    scales.find(|scale| *scale >= fullest).unwrap_or(100 * tenth)
+    scales.find(|scale| *scale >= count).unwrap_or(100 * tenth)
 }
 
 /// Adds a node's bar, and on top of it the part that the latest change brought.
@@ -205,8 +229,11 @@ pub(super) fn status(subject: Subject<'_>, index: usize) -> Note {
     if let Some(status) = subject.statuses.get(&nodes[index].full_name) {
         return status.clone();
     }
-    if let Some(limit) = subject.key_limit().filter(|limit| nodes[index].copies > *limit) {
-        return Note::new(Tone::Fault, format!("over {}", unit::with_commas(limit)));
+    if let Some(limit) = subject.key_limit(index).filter(|limit| nodes[index].copies > *limit) {
+        return Note::new(
+            Tone::Fault,
+            format!("{} too many", unit::with_commas(nodes[index].copies - limit)),
+        );
     }
     if subject.is_in_marked_rack(index) {
         return Note::new(Tone::Waiting, "in rack".to_owned());
@@ -235,6 +262,7 @@ fn draw_card(scene: &mut Scene, subject: Subject<'_>, index: usize, frame: Rect,
         .text
         .replace("remainder", "rem.")
         .replace("crashed", "down")
+        .replace("too many", "over")
         .replace("in rack", "rack")
         .replace("not in use", "idle");
     let card = Mark {
@@ -275,12 +303,23 @@ fn machine(subject: Subject<'_>, index: usize, frame: Rect) -> Mark {
     }
 }
 
-/// The ways to state a node's amount, longest first.
-fn amount_texts(node: &NodeLoad, total: u64) -> [String; 4] {
-    let share = format!("{:.0}%", 100.0 * node.copies as f64 / total.max(1) as f64);
-    let count = unit::quantity(node.copies, "keys");
+/// The ways to state a node's amount, longest first. A limit replaces the share, because a
+/// percentage beside it would read as the part of the limit that is used.
+fn amount_texts(subject: Subject<'_>, index: usize, total: u64) -> [String; 4] {
+    let copies = subject.map.nodes[index].copies;
+    if let Some(limit) = subject.key_limit(index) {
+        let [copies, limit] = [copies, limit].map(unit::with_commas);
+        return [
+            format!("holds {copies}, room for {limit}"),
+            format!("{copies}, room for {limit}"),
+            format!("{copies} of {limit}"),
+            copies,
+        ];
+    }
+    let share = format!("{:.0}%", 100.0 * copies as f64 / total.max(1) as f64);
+    let count = unit::quantity(copies, if subject.map.replicas > 1 { "copies" } else { "keys" });
     let both = format!("{count} · {share}");
-    let full = match node.received {
+    let full = match subject.new_key_count(index) {
         0 => both.clone(),
         received => format!("{count} ({} new) · {share}", unit::with_commas(received)),
     };
@@ -288,16 +327,19 @@ fn amount_texts(node: &NodeLoad, total: u64) -> [String; 4] {
 }
 
 /// Uses the longest form that fits on every card, so that the cards can be compared.
-fn amount_text(map: &KeyMap, node: &NodeLoad, width: f64) -> String {
-    if map.has_named_keys() {
-        return unit::quantity(node.copies, "keys");
+fn amount_text(subject: Subject<'_>, index: usize, width: f64) -> String {
+    let map = subject.map;
+    if map.has_named_keys() && subject.key_limit(index).is_none() {
+        return unit::quantity(map.nodes[index].copies, "keys");
     }
     let total = map.nodes.iter().map(|node| node.copies).sum();
     let fits_everywhere = |form: usize| {
-        let mut drawn = map.nodes.iter().take(MAX_STACKED_CARDS);
-        drawn.all(|other| text_width(&amount_texts(other, total)[form]) * TEXT_SCALE <= width)
+        let mut drawn = 0..map.nodes.len().min(MAX_STACKED_CARDS);
+        drawn.all(|other| {
+            text_width(&amount_texts(subject, other, total)[form]) * TEXT_SCALE <= width
+        })
     };
-    let [longer @ .., shortest] = amount_texts(node, total);
+    let [longer @ .., shortest] = amount_texts(subject, index, total);
     let fitting = longer.into_iter().enumerate().find(|(form, _)| fits_everywhere(*form));
     fitting.map_or(shortest, |(_, text)| text)
 }
@@ -310,7 +352,7 @@ fn draw_amount(scene: &mut Scene, subject: Subject<'_>, index: usize, inner: Rec
         format!("node {index:02} amount"),
         class,
         line,
-        &amount_text(map, node, line.width),
+        &amount_text(subject, index, line.width),
     );
     scene.marks.push(Mark { is_highlighted: subject.is_highlighted("shares"), ..amount });
 
@@ -319,15 +361,14 @@ fn draw_amount(scene: &mut Scene, subject: Subject<'_>, index: usize, inner: Rec
     }
     // A bar stands closer to the text than chips do.
     let (top, height) = (contents.y - 5.0, (contents.height + 3.0).clamp(4.0, 20.0));
-    // The limit must fit on the card even if every node is below it.
-    let full_scale = full_scale(map).max(subject.key_limit().unwrap_or(0));
+    let full_scale = card_scale(subject);
     let length = |copies: u64| contents.width * copies as f64 / full_scale as f64;
-    if let Some(limit) = subject.key_limit() {
+    if let Some(limit) = subject.key_limit(index) {
         let room = Rect { x: contents.x, y: top, width: length(limit), height };
         scene.marks.push(Mark::new(format!("node {index:02} limit"), "limit", room, ""));
     }
     let whole = Rect { x: contents.x, y: top, width: length(node.copies), height };
-    let received = length(node.received.min(node.copies));
+    let received = length(subject.new_key_count(index).min(node.copies));
     let new_part = Rect { x: whole.x + whole.width - received, width: received, ..whole };
     push_bars(scene, index, whole, new_part);
     contents
@@ -340,13 +381,19 @@ pub(super) struct Chip {
     pub short_note: String,
     /// The index of the node from which the key came.
     pub source: Option<usize>,
+    /// The index of the node on whose card the chip is.
+    holder: usize,
 }
 
 impl Chip {
     /// The chip's mark at `frame`. A key that has moved enters from the card of its former node.
+    /// It starts at the same place on that card, so that keys that move together do not overlap.
     pub(super) fn placed(self, frame: Rect, cards: &[Rect]) -> Mark {
-        let origin = self.source.and_then(|source| cards.get(source)).unwrap_or(&frame).center();
-        let entry_offset = Point::new(origin.x - frame.center().x, origin.y - frame.center().y);
+        let source = self.source.and_then(|source| cards.get(source));
+        let entry_offset = match source.zip(cards.get(self.holder)) {
+            Some((from, to)) => Point::new(from.x - to.x, from.y - to.y),
+            None => Point::default(),
+        };
         Mark { frame, entry_offset, ..self.mark }
     }
 }
@@ -388,7 +435,25 @@ pub(super) fn chip(subject: Subject<'_>, index: usize, key: &PlacedKey) -> Optio
         is_highlighted: subject.is_key_highlighted(key) || subject.is_highlighted(part),
         ..Mark::new(format!("node {index:02} key {}", key.name), class, Rect::default(), &text)
     };
-    Some(Chip { mark, short_note, source: source.and_then(|source| map.node_index(source)) })
+    let source = source.and_then(|source| map.node_index(source));
+    Some(Chip { mark, short_note, source, holder: index })
+}
+
+/// Marks the chips beyond a node's limit, or adds an empty slot for each key that would still fit.
+fn show_limit(chips: &mut Vec<Chip>, subject: Subject<'_>, index: usize) {
+    let Some(limit) = subject.key_limit(index) else { return };
+    // No node can hold more keys than there are.
+    let room = (limit as usize).min(subject.map.keys.len());
+    for chip in chips.iter_mut().skip(room) {
+        chip.mark.class = "chip excess";
+    }
+    let longest = subject.map.keys.iter().map(|key| key.name.chars().count()).max();
+    let blank = " ".repeat(longest.unwrap_or(0));
+    for slot in chips.len()..room {
+        let id = format!("node {index:02} vacancy {slot:02}");
+        let mark = Mark { hue: Some(index), ..Mark::new(id, "vacancy", Rect::default(), &blank) };
+        chips.push(Chip { mark, short_note: String::new(), source: None, holder: index });
+    }
 }
 
 /// Places chips like words in a paragraph, and returns the frames of those that fit.
@@ -440,6 +505,7 @@ fn draw_chips(
 ) -> f64 {
     let mut chips =
         Vec::from_iter(subject.map.keys.iter().filter_map(|key| chip(subject, index, key)));
+    show_limit(&mut chips, subject, index);
     let mut frames = fit(&mut chips, area);
     let bottom = frames.last().map_or(area.y, |last| last.y + last.height);
     // The last chip that fits gives up its place to the count of those that are hidden.

@@ -13,10 +13,12 @@ use std::f64::consts::TAU;
 use shardlab_placement_view::{PlacedKey, RingToken};
 
 use super::scene::{dot, polyline};
-use super::{Action, CHIP_HEIGHT, Choice, Input, Mark, Scene, Slider, Stop, Subject};
+use super::{
+    Action, CHIP_HEIGHT, Choice, Input, Mark, Scene, Slider, Stop, Subject, arcs, short_hash,
+};
 use crate::figure::centered;
 use crate::picture::model::Tone;
-use crate::point::{Point, Rect, ring_angle};
+use crate::point::{Point, Rect, Size, ring_angle};
 use crate::ring::{self, Token, spread_angles};
 
 /// Half the thickness of the colored band.
@@ -26,6 +28,13 @@ const HUB_SHARE: f64 = 0.42;
 /// More tokens than this are not labelled with their positions.
 const MAX_LABELLED_TOKENS: usize = 8;
 const MAX_KEY_DOTS: usize = 300;
+/// The thickness of the inner band, which has the colors of the second copies.
+const SECOND_BAND: f64 = 11.0;
+const HANDLE_DIAMETER: f64 = 42.0;
+/// The size of a chip that has the key's short hash below its name.
+pub(super) const HASH_CHIP: Size = Size { width: 54.0, height: 44.0 };
+/// The bare circle and the line of hashes have equally many segments, so one can bend into the other.
+pub(super) const SCALE_SEGMENTS: u32 = 180;
 
 /// The geometry of the ring. Angles are in radians, clockwise from position 0 at the top.
 #[derive(Clone, Copy)]
@@ -39,15 +48,28 @@ struct Ring<'a> {
 /// Draws the largest ring that leaves room in `area` for the keys around it.
 pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, tokens: &[RingToken], area: Rect) {
     let radius = if subject.map.has_named_keys() {
-        (area.height / 2.0 - CHIP_HEIGHT).min(area.width / 2.0 - subject.chip_width()) - 22.0
+        // A gray ring keeps its size when its chips lose their numbers.
+        let chip = if subject.hides_owners() {
+            Size { width: HASH_CHIP.width + 4.0, height: HASH_CHIP.height + 4.0 }
+        } else {
+            Size { width: subject.chip_width(), height: CHIP_HEIGHT }
+        };
+        (area.height / 2.0 - chip.height).min(area.width / 2.0 - chip.width) - 22.0
     } else {
         area.height.min(area.width) / 2.0 - 32.0
     };
     let ring = Ring { subject, tokens, center: area.center(), radius: radius.max(60.0) };
     if subject.shows_only_hashes() {
+        ring.draw_circle(scene);
         ring.draw_scale(scene);
+    } else if subject.hides_owners() {
+        ring.draw_circle(scene);
+        ring.draw_zero(scene);
+        ring.draw_tokens(scene);
     } else {
         ring.draw_arcs(scene);
+        ring.draw_copies_and_losses(scene);
+        ring.draw_zero(scene);
         ring.draw_tokens(scene);
     }
     if subject.map.has_named_keys() {
@@ -55,12 +77,12 @@ pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, tokens: &[RingToken]
     } else {
         ring.draw_key_dots(scene);
     }
-    let walkers =
-        Vec::from_iter(subject.map.keys.iter().filter(|key| subject.is_key_highlighted(key)));
+    let walkers = subject.map.keys.iter().filter(|key| subject.shows_walk(key));
+    let walkers = Vec::from_iter(walkers.map(|key| ring.walker(key)));
     for key in &walkers {
         ring.draw_walk(scene, key);
     }
-    scene.marks.push(ring.center_caption(walkers.first().copied()));
+    scene.marks.push(ring.center_caption(walkers.first()));
     for input in subject.inputs {
         scene.sliders.extend((0..input.items.len()).filter_map(|item| ring.slider(input, item)));
     }
@@ -94,10 +116,32 @@ impl Ring<'_> {
         self.center.polar(angle, self.radius + offset)
     }
 
-    /// Draws the bare circle of hashes, with a label at each quarter.
+    /// The tokens of the members, followed by those of the nodes that are joining.
+    fn all_tokens(self) -> Vec<RingToken> {
+        [self.tokens, &self.subject.map.pending_tokens].concat()
+    }
+
+    /// The key with the owners at which its walk ends. Under `new walk`, that is the first token
+    /// even if its node is still joining, which shows the reason for a move before the move.
+    fn walker(self, key: &PlacedKey) -> PlacedKey {
+        if !self.subject.is_highlighted("new walk") {
+            return key.clone();
+        }
+        let distance = |token: &RingToken| token.position.wrapping_sub(key.position);
+        let first = self.all_tokens().into_iter().min_by_key(distance);
+        PlacedKey { owners: Vec::from_iter(first.map(|token| token.owner)), ..key.clone() }
+    }
+
+    /// Draws the bare circle of hashes.
+    fn draw_circle(self, scene: &mut Scene) {
+        let angles =
+            (0..=SCALE_SEGMENTS).map(|step| TAU * f64::from(step) / f64::from(SCALE_SEGMENTS));
+        let circle = Vec::from_iter(angles.map(|angle| self.at(angle, 0.0)));
+        scene.stroke("hashes", "scale", None, polyline(&circle));
+    }
+
+    /// Labels each quarter of the circle.
     fn draw_scale(self, scene: &mut Scene) {
-        let circle = (0..=360).map(|degrees| self.at(f64::from(degrees).to_radians(), 0.0));
-        scene.stroke("circle", "scale", None, polyline(&Vec::from_iter(circle)));
         for percent in [0, 25, 50, 75] {
             let angle = f64::from(percent) / 100.0 * TAU;
             let tick = polyline(&[self.at(angle, -13.0), self.at(angle, 13.0)]);
@@ -111,8 +155,8 @@ impl Ring<'_> {
         }
     }
 
-    /// Colors each arc by its owner, and marks position 0. A pale sector inside each arc shows the
-    /// owner's share as an area, and is stronger if the owner is highlighted.
+    /// Colors each arc by its owner. A pale sector inside each arc shows the owner's share as an
+    /// area, and is stronger if the owner is highlighted. The arcs of a failed node fade.
     fn draw_arcs(self, scene: &mut Scene) {
         let map = self.subject.map;
         let tokens = Vec::from_iter(self.tokens.iter().filter_map(|token| {
@@ -137,13 +181,52 @@ impl Ring<'_> {
                 let data = ring::band_path(&slices, index, self.center, hub, inner);
                 scene.stroke(&node.name, "area halo", Some(index), data);
             }
+            if self.has_failed(index) {
+                let data = ring::band_path(&slices, index, self.center, hub, outer + 0.5);
+                scene.stroke(&node.name, "area veil", None, data);
+            }
         }
+    }
+
+    fn has_failed(self, index: usize) -> bool {
+        let status = self.subject.statuses.get(&self.subject.map.nodes[index].full_name);
+        status.is_some_and(|status| status.tone == Tone::Fault)
+    }
+
+    /// Draws an inner band in the colors of the second copies, and hatches the arcs that are lost.
+    fn draw_copies_and_losses(self, scene: &mut Scene) {
+        let map = self.subject.map;
+        let band_edge = self.radius - HALF_BAND - 2.0;
+        let mut bands_by_node: BTreeMap<usize, String> = BTreeMap::new();
+        let mut lost = String::new();
+        for arc in arcs::occupied(self.tokens, &map.keys) {
+            if let Some(index) = arc.second_owner.and_then(|owner| map.node_index(owner)) {
+                let (path, inner) =
+                    (bands_by_node.entry(index).or_default(), band_edge - SECOND_BAND);
+                ring::push_sector(path, self.center, inner, band_edge, arc.start, arc.end);
+            }
+            if arc.is_lost {
+                let (hub, outer) = (self.radius * HUB_SHARE, self.radius + HALF_BAND);
+                ring::push_sector(&mut lost, self.center, hub, outer, arc.start, arc.end);
+            }
+        }
+        for (index, data) in bands_by_node {
+            let class = if self.has_failed(index) { "area second faint" } else { "area second" };
+            scene.stroke(&index.to_string(), class, Some(index), data);
+        }
+        if !lost.is_empty() {
+            scene.stroke("arcs", "area hatched", None, lost);
+        }
+    }
+
+    /// Marks position 0.
+    fn draw_zero(self, scene: &mut Scene) {
         scene.stroke("zero", "leader", None, polyline(&[self.at(0.0, -13.0), self.at(0.0, 13.0)]));
         // The label of position 0 gives way to a token within about 23 degrees of it. With very
         // many tokens one is always near, so the label is drawn regardless.
         let is_near_zero = |token: &RingToken| ring_angle(token.position).cos() > 0.92;
         if self.tokens.len() > 4 * MAX_LABELLED_TOKENS || !self.tokens.iter().any(is_near_zero) {
-            let Point { x, y } = self.at(0.0, -36.0);
+            let Point { x, y } = self.at(0.0, -38.0);
             scene.label("ring zero", centered(x, y, 40.0, 18.0), "0%");
         }
     }
@@ -151,7 +234,7 @@ impl Ring<'_> {
     /// Draws a disc for each token, unless the discs would hide the ring.
     fn draw_tokens(self, scene: &mut Scene) {
         let map = self.subject.map;
-        let tokens = [self.tokens, &map.pending_tokens].concat();
+        let tokens = self.all_tokens();
         let is_labelled = tokens.len() <= MAX_LABELLED_TOKENS;
         let diameter = if is_labelled && self.radius > 120.0 { 44.0 } else { 28.0 };
         if tokens.len() as f64 * diameter > 0.7 * TAU * self.radius {
@@ -201,11 +284,15 @@ impl Ring<'_> {
     /// A token's disc, which selects its node when pressed.
     fn disc(self, id: &str, index: usize, token: &RingToken, frame: Rect) -> Mark {
         let node = &self.subject.map.nodes[index];
-        let class = match self.subject.statuses.get(&node.full_name) {
-            Some(status) if status.tone == Tone::Fault => "token fault",
-            _ if !node.is_member => "token pending",
-            _ if self.subject.is_in_marked_rack(index) => "token rack",
-            _ => "token",
+        let is_in_rack = self.subject.is_in_marked_rack(index);
+        let class = if self.has_failed(index) {
+            if is_in_rack { "token fault rack" } else { "token fault" }
+        } else if !node.is_member {
+            "token pending"
+        } else if is_in_rack {
+            "token rack"
+        } else {
+            "token"
         };
         Mark {
             hue: Some(index),
@@ -219,14 +306,20 @@ impl Ring<'_> {
 
     /// A key's dot is exactly at its hash. Its chip may move aside, so a line joins the two.
     fn draw_named_keys(self, scene: &mut Scene) {
-        let (keys, width) = (&self.subject.map.keys, self.subject.chip_width());
+        let keys = &self.subject.map.keys;
+        let Size { width, height } = if self.subject.shows_only_hashes() {
+            HASH_CHIP
+        } else {
+            Size { width: self.subject.chip_width(), height: CHIP_HEIGHT }
+        };
         let exact = Vec::from_iter(keys.iter().map(|key| ring_angle(key.position)));
-        let spread = spread_angles(&exact, (width + 8.0) / (self.radius + 34.0));
+        let spread =
+            spread_angles(&exact, (width + 8.0).max(width.hypot(height)) / (self.radius + 34.0));
         for (key, chip_angle) in keys.iter().zip(spread) {
             let (angle, hue) = (ring_angle(key.position), self.subject.key_hue(key));
             let center = Point::new(
                 self.at(chip_angle, 24.0 + width / 2.0).x,
-                self.at(chip_angle, 22.0 + CHIP_HEIGHT / 2.0).y,
+                self.at(chip_angle, 22.0 + height / 2.0).y,
             );
             scene.stroke(
                 &key.name,
@@ -237,7 +330,7 @@ impl Ring<'_> {
             scene.stroke(&key.name, "hash", None, dot(self.at(angle, 0.0)));
             scene
                 .marks
-                .push(self.subject.key_chip(key, centered(center.x, center.y, width, CHIP_HEIGHT)));
+                .push(self.subject.key_chip(key, centered(center.x, center.y, width, height)));
         }
     }
 
@@ -265,19 +358,19 @@ impl Ring<'_> {
     /// Draws an arrow inside the ring, from the key's hash to the token of its last owner.
     fn draw_walk(self, scene: &mut Scene, key: &PlacedKey) {
         const SEGMENTS: u32 = 48;
-        const OFFSET: f64 = -21.0;
-        let (start, whole) = (ring_angle(key.position), walk_angle(key, self.tokens));
+        let offset = if self.subject.map.replicas > 1 { -21.0 - SECOND_BAND } else { -21.0 };
+        let (start, whole) = (ring_angle(key.position), walk_angle(key, &self.all_tokens()));
         // The arrow stops short of the token, whose disc would cover its head.
         let sweep = (whole - 20.0 / self.radius).max(whole / 2.0);
         let angles =
             (0..=SEGMENTS).map(|step| start + sweep * f64::from(step) / f64::from(SEGMENTS));
         let mut points = vec![self.at(start, 0.0)];
-        points.extend(angles.map(|angle| self.at(angle, OFFSET)));
+        points.extend(angles.map(|angle| self.at(angle, offset)));
         let (tip, base) = (start + sweep, start + sweep - 9.0 / self.radius);
         points.extend([
-            self.at(base, OFFSET - 6.0),
-            self.at(tip, OFFSET),
-            self.at(base, OFFSET + 6.0),
+            self.at(base, offset - 6.0),
+            self.at(tip, offset),
+            self.at(base, offset + 6.0),
         ]);
         scene.stroke(&format!("{} {:?}", key.name, key.owners), "walk", None, polyline(&points));
     }
@@ -297,7 +390,7 @@ impl Ring<'_> {
                     Vec::from_iter(key.owners.iter().map(|id| self.subject.map.node_name(*id)));
                 caption(
                     &format!("{} → {}", key.name, owners.join(", ")),
-                    format!("hash at {}", percent(key.position)),
+                    format!("hash {}", short_hash::on_ring(key.position)),
                 )
             }
             None if self.subject.shows_only_hashes() => caption("hash ring", String::new()),
@@ -323,8 +416,12 @@ impl Ring<'_> {
             Some(Stop { value: value.clone(), center: self.at(parse_angle(value)?, 0.0) })
         };
         let Point { x, y } = stop(value)?.center;
-        let mark =
-            Mark::new(format!("token {name} {item}"), class, centered(x, y, 50.0, 50.0), name);
+        let mark = Mark::new(
+            format!("token {name} {item}"),
+            class,
+            centered(x, y, HANDLE_DIAMETER, HANDLE_DIAMETER),
+            name,
+        );
         Some(Slider {
             mark: Mark { hue, description: format!("Token {} of {name}", item + 1), ..mark },
             choice: Choice { binding: input.binding.clone(), item, value: value.clone() },

@@ -1,7 +1,7 @@
-//! The lookup of one key as a row of boxes, such as `amy → 44 → 0`. Each arrow names its operation.
+//! The lookup of one key as a row of boxes, such as `amy → 1844 → 0`. Each arrow names its operation.
 //!
 //! A formula such as `hash(key) % 4` hides its intermediate results, which a reader needs in order
-//! to check it. Here `amy` hashes to 44, and 44 divided by 4 leaves the remainder 0.
+//! to check it. Here `amy` hashes to 1844, and 1844 divided by 4 leaves the remainder 0.
 
 use shardlab_placement_view::PlacedKey;
 

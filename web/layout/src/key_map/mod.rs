@@ -14,10 +14,12 @@
 //! browser. [`lay_out`] divides the container between the diagram and the cards, and each submodule
 //! adds its marks and strokes to the scene.
 
+mod arcs;
 mod boxes;
 mod cards;
 mod client;
 mod copies;
+mod hash_line;
 mod hash_ring;
 mod lookup;
 mod ranges;
@@ -25,6 +27,7 @@ mod remainders;
 mod scene;
 mod scores;
 mod shards;
+mod short_hash;
 mod tables;
 #[cfg(test)]
 mod tests;
@@ -41,7 +44,8 @@ use crate::point::{Rect, Size};
 pub use scene::{Action, Choice, Mark, Scene, Slider, Stop, Stroke};
 
 /// The parts that a highlight such as `hide cards` leaves out.
-pub const OPTIONAL_PARTS: [&str; 6] = ["diagram", "cards", "lookup", "map", "request", "summary"];
+pub const OPTIONAL_PARTS: [&str; 7] =
+    ["diagram", "cards", "lookup", "map", "new", "request", "summary"];
 
 const CHIP_HEIGHT: f64 = 26.0;
 const MONOSPACE_CHAR_WIDTH: f64 = 9.7;
@@ -75,6 +79,8 @@ pub struct Subject<'a> {
     /// The highlighted things, such as `node n1`, `row ann`, `shard 3` or `moved`.
     pub highlights: &'a [String],
     pub inputs: &'a [Input],
+    /// The number of keys that all changes so far have moved.
+    pub total_moved: u64,
 }
 
 impl<'a> Subject<'a> {
@@ -100,9 +106,21 @@ impl<'a> Subject<'a> {
         racks.flat_map(str::split_whitespace).any(|name| name == self.map.nodes[index].name)
     }
 
-    /// The number of keys for which a node has room, from a highlight such as `limit 105`.
-    fn key_limit(&self) -> Option<u64> {
-        self.number_after("limit ").map(|limit| limit as u64)
+    /// The number of keys for which a node has room, from a highlight such as `limit n1 5`, or
+    /// `limit 105` for all nodes.
+    fn key_limit(&self, index: usize) -> Option<u64> {
+        let own = self.number_after(&format!("limit {} ", self.map.nodes[index].name));
+        own.or_else(|| self.number_after("limit ")).map(|limit| limit as u64)
+    }
+
+    fn largest_key_limit(&self) -> Option<u64> {
+        (0..self.map.nodes.len()).filter_map(|index| self.key_limit(index)).max()
+    }
+
+    /// The number of a node's keys to mark as new. A step that sets up a ring in several changes
+    /// hides them, because only the last of those changes would be marked.
+    fn new_key_count(&self, index: usize) -> u64 {
+        if self.hides("new") { 0 } else { self.map.nodes[index].received }
     }
 
     /// The number in a highlight such as `steps 1`, whose `prefix` includes the space.
@@ -123,7 +141,24 @@ impl<'a> Subject<'a> {
 
     /// Whether a ring is drawn without its nodes, which a lesson has yet to introduce.
     fn shows_only_hashes(&self) -> bool {
-        matches!(self.map.scheme, Scheme::Ring(_)) && self.is_highlighted("hashes")
+        matches!(self.map.scheme, Scheme::Ring(_))
+            && (self.is_highlighted("hashes") || self.is_highlighted("line"))
+    }
+
+    /// Whether a ring is gray and has no cards, because a lesson has yet to say who owns what.
+    fn hides_owners(&self) -> bool {
+        self.shows_only_hashes()
+            || (matches!(self.map.scheme, Scheme::Ring(_)) && self.is_highlighted("no owners"))
+    }
+
+    /// Whether a key's walk is drawn. On a gray ring only the first highlighted key walks, so that
+    /// a question can point at another without answering itself.
+    fn shows_walk(&self, key: &PlacedKey) -> bool {
+        if self.hides_owners() {
+            !self.shows_only_hashes() && self.followed_key() == Some(key)
+        } else {
+            self.is_key_highlighted(key)
+        }
     }
 
     fn input(&self, binding: &str) -> Option<&Input> {
@@ -131,7 +166,8 @@ impl<'a> Subject<'a> {
     }
 
     fn key_hue(&self, key: &PlacedKey) -> Option<usize> {
-        key_hue(self.map, key, self.hides("diagram")).filter(|_| !self.shows_only_hashes())
+        key_hue(self.map, key, self.hides("diagram"))
+            .filter(|_| !self.hides_owners() || self.shows_walk(key))
     }
 
     /// The common width of the diagram's chips, which fits the longest name up to 14 characters.
@@ -147,6 +183,8 @@ impl<'a> Subject<'a> {
             "chip lost"
         } else if has_moved {
             "chip moved"
+        } else if self.shows_only_hashes() {
+            "chip numbered"
         } else {
             "chip"
         };
@@ -154,7 +192,8 @@ impl<'a> Subject<'a> {
             || (has_moved && self.is_highlighted("moved"))
             || (key.is_lost && self.is_highlighted("lost"));
         let chip = Mark::new(format!("key {}", key.name), class, frame, &key.name);
-        Mark { hue: self.key_hue(key), is_highlighted, ..chip }
+        let note = self.shows_only_hashes().then(|| short_hash::on_ring(key.position));
+        Mark { hue: self.key_hue(key), note: note.unwrap_or_default(), is_highlighted, ..chip }
     }
 
     /// The box of a range, shard or tenant, which names its owner. With an `owners` input, it is a
@@ -231,7 +270,7 @@ pub fn lay_out(subject: Subject<'_>, container: Size) -> Scene {
     } else {
         captioned = draw_diagram_and_cards(&mut scene, subject, body);
     }
-    if !subject.shows_only_hashes() {
+    if !subject.hides_owners() {
         wording::draw_summaries(&mut scene, subject, captioned);
     }
     // An element that changes its place in the document loses its focus and its transition.
@@ -241,19 +280,24 @@ pub fn lay_out(subject: Subject<'_>, container: Size) -> Scene {
 
 /// Returns the area below which the summaries stand.
 fn draw_diagram_and_cards(scene: &mut Scene, subject: Subject<'_>, body: Rect) -> Rect {
-    let Areas { diagram, cards, captioned } = if subject.shows_only_hashes() {
-        Areas { diagram: body, cards: Vec::new(), captioned: body }
+    let Areas { diagram, cards, captioned } = if subject.hides_owners() {
+        // Without captions, the ring can take the whole height.
+        let diagram = Rect { y: 0.0, height: scene.size.height, ..body };
+        Areas { diagram, cards: Vec::new(), captioned: body }
     } else {
         Areas::new(subject.map, body)
     };
     match &subject.map.scheme {
+        Scheme::Ring(_) if subject.is_highlighted("line") => {
+            hash_line::draw(scene, subject, diagram)
+        }
         Scheme::Ring(tokens) => hash_ring::draw(scene, subject, tokens, diagram),
         Scheme::Directory(tenants) => tables::draw_directory(scene, subject, tenants, diagram),
         Scheme::Ranges(partitions) => ranges::draw(scene, subject, partitions, diagram),
         Scheme::Shards(owners) => shards::draw(scene, subject, owners, diagram),
         Scheme::Modulo | Scheme::Buckets => {}
     }
-    if !subject.shows_only_hashes() {
+    if !subject.hides_owners() {
         cards::draw(scene, subject, &cards);
         wording::draw_rule(scene, subject.map, captioned);
     }

@@ -252,9 +252,11 @@ impl<'a> Line<'a> {
         for group in &self.groups {
             let height =
                 ((self.below.height - 44.0) * group.len() as f64 / largest as f64).max(2.0);
+            // The bars stand on a common line, below which are their names.
+            let y = self.below.y + self.below.height - 44.0 - height;
             let frame = |keys: &[PlacedKey]| {
                 let [left, right] = [0, keys.len() - 1].map(|index| self.key_x(&keys[index].name));
-                Rect { x: left, width: (right - left).max(2.0), height, ..self.below }
+                Rect { x: left, y, width: (right - left).max(2.0), height }
             };
             for run in group.chunk_by(|left, right| left.primary() == right.primary()) {
                 let Rect { x, y, width, height } = frame(run);
@@ -278,8 +280,11 @@ impl<'a> Line<'a> {
         label.is_highlighted = self.subject.is_highlighted(&format!("row {}", first.tenant()));
         if !self.subject.map.is_sampled() {
             let count = group.len() as u64;
-            // A clipped "15 keys" would read as "15 k".
-            label.note = if width >= MIN_WIDTH_FOR_UNIT {
+            // A clipped "15 keys" would read as "15 k". Limits have no unit, since a task may
+            // call its keys photos or days, and the counts that add up to them match.
+            let has_unit =
+                width >= MIN_WIDTH_FOR_UNIT && self.subject.largest_key_limit().is_none();
+            label.note = if has_unit {
                 crate::unit::quantity(count, "keys")
             } else {
                 crate::unit::with_commas(count)

@@ -2,7 +2,7 @@
 //! if the keys are many. The space above the columns shows one thing at a time: a client, the moves
 //! of the latest change, a comparison of remainders, or the lookup of one key.
 //!
-//! A key belongs to the node numbered `hash % nodes`. For example, hash 837 picks node 1 of four,
+//! A key belongs to the node numbered `hash % nodes`. For example, hash 777 picks node 1 of four,
 //! but node 2 of five. The tiles show short hashes so that a reader can check such a move by hand.
 
 use std::collections::BTreeMap;
@@ -11,32 +11,17 @@ use shardlab_placement_view::{KeyMap, PlacedKey};
 
 use super::lookup::{self, Step};
 use super::scene::{above, arrowhead};
-use super::{Mark, Scene, Subject, cards, client};
+use super::{Mark, Scene, Subject, cards, client, short_hash};
 use crate::figure::centered;
 use crate::point::{Point, Rect};
 use crate::unit;
 
-/// The least common multiple of the numbers 1 to 8.
-///
-/// Reducing a hash by it preserves the remainder for every cluster of up to eight nodes, so a key
-/// keeps its short hash when a node joins.
-const SHORT_HASH_RANGE: u64 = 840;
 const TOP_HEIGHT: f64 = 150.0;
 /// A narrower tile has no room to say where its key came from.
 const MIN_WIDTH_FOR_SOURCE: f64 = 160.0;
 const SOURCE_TAG_WIDTH: f64 = 76.0;
 /// With more nodes, the hashes to compare do not fit in one row.
 const MAX_COMPARED_MODULUS: u64 = 5;
-
-/// A hash that a reader can divide: its remainder by [`SHORT_HASH_RANGE`], which leaves the same
-/// remainder by `modulus` as the whole hash. If no such number fits, an ellipsis marks the cut.
-pub(super) fn short_hash(hash: u64, modulus: u64) -> String {
-    if SHORT_HASH_RANGE.is_multiple_of(modulus) {
-        (hash % SHORT_HASH_RANGE).to_string()
-    } else {
-        format!("…{:03}", hash % 1_000)
-    }
-}
 
 /// The divisor, which is the number of members.
 fn modulus(map: &KeyMap) -> u64 {
@@ -84,7 +69,7 @@ fn steps(map: &KeyMap, key: &PlacedKey) -> [Step; 2] {
     [
         Step {
             operation: "hash function".to_owned(),
-            result: short_hash(key.position, modulus),
+            result: short_hash::for_modulus(key.position, modulus),
             noun: "short hash",
         },
         Step {
@@ -134,7 +119,7 @@ fn draw_tiles(scene: &mut Scene, subject: Subject<'_>, index: usize, area: Rect,
     let height = area.height.min(58.0 * rows as f64);
     let frames = cards::grid(Rect { height, ..area }, rows * columns, columns);
     for ((key, chip), frame) in chips.into_iter().zip(frames) {
-        let mut note = short_hash(key.position, modulus(map));
+        let mut note = short_hash::for_modulus(key.position, modulus(map));
         if subject.is_highlighted("steps 0") {
             note.clear();
         } else if chip.source.is_none() && !chip.short_note.is_empty() {

@@ -20,6 +20,11 @@ fn ranges() -> Scheme {
 
 /// Twelve keys on three nodes.
 fn scene(scheme: Scheme, inputs: &[Input], size: Size) -> Scene {
+    highlighted_scene(scheme, inputs, &[], size)
+}
+
+fn highlighted_scene(scheme: Scheme, inputs: &[Input], highlights: &[&str], size: Size) -> Scene {
+    let highlights = Vec::from_iter(highlights.iter().map(|name| (*name).to_owned()));
     let names = "ann bob cyd dan eve fay gus hal ida jon kim lea".split(' ');
     let keys = names.zip(0_u32..).map(|(name, index)| PlacedKey {
         name: name.to_owned(),
@@ -40,7 +45,16 @@ fn scene(scheme: Scheme, inputs: &[Input], size: Size) -> Scene {
         }
     });
     let map = KeyMap { scheme, keys: keys.collect(), nodes: nodes.collect(), ..KeyMap::default() };
-    lay_out(Subject { map: &map, statuses: &BTreeMap::new(), highlights: &[], inputs }, size)
+    lay_out(
+        Subject {
+            map: &map,
+            statuses: &BTreeMap::new(),
+            highlights: &highlights,
+            inputs,
+            total_moved: 0,
+        },
+        size,
+    )
 }
 
 fn input(binding: &str, allowed: &str, items: &str) -> [Input; 1] {
@@ -106,8 +120,49 @@ fn a_split_point_stops_before_its_neighbor() {
 fn a_short_hash_keeps_the_remainder_or_shows_that_it_is_cut() {
     let hash = 5_137_547_146_118_623_684;
     for modulus in 1..=8 {
-        let short: u64 = remainders::short_hash(hash, modulus).parse().unwrap();
+        let short: u64 = short_hash::for_modulus(hash, modulus).parse().unwrap();
         assert_eq!(short % modulus, hash % modulus);
     }
-    assert_eq!(remainders::short_hash(hash, 9), "…684");
+    assert_eq!(short_hash::for_modulus(hash, 9), "…684");
+}
+
+#[test]
+fn a_short_hash_gives_the_position_on_the_ring_too() {
+    for percent in 0..=100 {
+        let hash = percent * PERCENT;
+        let short = short_hash::on_ring(hash);
+        assert!(short.parse::<u64>().unwrap().abs_diff(percent * 100) <= 60);
+        assert!((1..=6).all(|modulus| short_hash::for_modulus(hash, modulus) == short));
+    }
+}
+
+#[test]
+fn a_gray_ring_reveals_only_the_owner_of_the_key_that_walks() {
+    let highlights = ["no owners", "row ann", "row bob"];
+    let scene = highlighted_scene(Scheme::Ring(tokens()), &[], &highlights, LESSON);
+    let chips = scene.marks.iter().filter(|mark| mark.class.starts_with("chip"));
+    let colored = chips.filter(|chip| chip.hue.is_some()).map(|chip| chip.text.as_str());
+    assert_eq!(Vec::from_iter(colored), ["ann"]);
+    assert!(!scene.strokes.iter().any(|stroke| stroke.class.starts_with("area")));
+}
+
+#[test]
+fn a_card_shows_its_free_slots_and_its_excess_keys() {
+    let highlights = ["limit n1 6", "limit n2 3"];
+    let marks = highlighted_scene(Scheme::Ring(tokens()), &[], &highlights, LESSON).marks;
+    let count = |class: &str| marks.iter().filter(|mark| mark.class == class).count();
+    assert_eq!([count("vacancy"), count("chip excess")], [2, 1]);
+}
+
+#[test]
+fn an_arc_is_lost_only_with_all_of_its_keys() {
+    let key = |percent: u64, is_lost| PlacedKey {
+        position: percent * PERCENT,
+        is_lost,
+        ..PlacedKey::default()
+    };
+    let arcs =
+        arcs::occupied(&tokens(), &[key(90, true), key(5, true), key(40, true), key(50, false)]);
+    assert_eq!(Vec::from_iter(arcs.iter().map(|arc| arc.is_lost)), [true, false]);
+    assert!((arcs[0].end - arcs[0].start - 0.3 * TAU).abs() < 1e-3);
 }

@@ -26,7 +26,7 @@ pub(super) fn draw_summaries(scene: &mut Scene, subject: Subject<'_>, body: Rect
     }
     let line = |y: f64| Rect { y, height: 21.0, ..body };
     let bottom = body.y + body.height;
-    let sentences = [data_summary(subject.map), request_summary(subject.map)];
+    let sentences = [data_summary(subject), request_summary(subject.map)];
     let is_shown = |mark: &Mark| !subject.hides(&mark.id) || subject.is_highlighted(&mark.id);
     let sentences = sentences.into_iter().flatten().filter(is_shown);
     for (mark, y) in sentences.zip([bottom + 7.0, bottom + 27.0]) {
@@ -61,7 +61,8 @@ fn rule(map: &KeyMap) -> Option<String> {
 }
 
 /// The most serious thing that has happened to the data.
-fn data_summary(map: &KeyMap) -> Option<Mark> {
+fn data_summary(subject: Subject<'_>) -> Option<Mark> {
+    let map = subject.map;
     let of_keys =
         |count: u64| format!("{} of {}", with_commas(count), quantity(map.key_count, "keys"));
     let moved: u64 = map.nodes.iter().map(|node| node.received).sum();
@@ -73,6 +74,11 @@ fn data_summary(map: &KeyMap) -> Option<Mark> {
         return None;
     } else if map.replicas > 1 {
         ("sentence moved", format!("New copies made in the last change: {}", with_commas(moved)))
+    } else if !subject.inputs.is_empty() && subject.total_moved > moved {
+        // A task's goal counts the moves of all changes, and the picture must agree with it.
+        let [earlier, latest, total] =
+            [subject.total_moved - moved, moved, subject.total_moved].map(with_commas);
+        ("sentence moved", format!("Moved: {earlier} earlier + {latest} now = {total} keys"))
     } else {
         ("sentence moved", format!("Moved in the last change: {}", of_keys(moved)))
     };

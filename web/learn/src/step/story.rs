@@ -1,8 +1,9 @@
 //! A step that is told in beats: one picture, with one thought at a time below it.
 //!
-//! Continue plays the run to the next beat. Its sentence and highlights appear only on arrival, so
-//! the reader never has to watch and read at once, and the text never describes a picture that is
-//! not there yet. Going back, or following a link to a beat, jumps without playing.
+//! Continue shows the next beat's first sentence, which tells the reader where to look, and after a
+//! short pause plays the run to that beat. The second sentence and the highlights appear on arrival,
+//! because they usually describe the result. Going back, or following a link to a beat, jumps
+//! without playing.
 //!
 //! Three things proceed independently. The narrator searches a run of its own for each beat's
 //! *stop*, the moment that its cue names. The reader sets a *destination*. The player travels there
@@ -18,7 +19,7 @@ use leptos::prelude::*;
 use shardlab_app::panels::evidence::highlight;
 use shardlab_course::cue::Meter;
 use shardlab_course::narrator::{Narration, Narrator, Stop};
-use shardlab_course::{Beat, Choice, figure};
+use shardlab_course::{Beat, Choice, figure, sentences};
 use shardlab_ui::player::playback::wall_clock_ms;
 use shardlab_ui::url;
 use shardlab_ui::widgets::button::Button;
@@ -36,6 +37,9 @@ use crate::{href, page_url};
 const NARRATION_SLICE_MS: f64 = 12.0;
 /// Nothing moves while the reader waits for a stop, so finding it matters more than drawing.
 const AWAITED_SLICE_MS: f64 = 45.0;
+/// The picture holds still for this long after a new sentence appears, because nobody can read and
+/// watch at once.
+const READING_PAUSE: Duration = Duration::from_millis(1_200);
 
 /// The beat that the reader has asked for, and how the picture should get there.
 #[derive(Clone, Copy, PartialEq)]
@@ -57,7 +61,7 @@ struct Story {
     /// Set if the narrator has failed, for example because a cue's event never happens.
     error: RwSignal<Option<String>>,
     destination: RwSignal<Destination>,
-    /// The beat whose text is shown. It lags behind `destination` while the run plays.
+    /// The beat whose picture is shown. It lags behind `destination` while the run plays.
     shown: RwSignal<Option<usize>>,
 }
 
@@ -73,6 +77,7 @@ pub(super) fn page(step: Step, run: Run, beat_number: usize) -> AnyView {
             untrack(|| mark_as_read(step));
         }
     });
+    let narrated = Memo::new(move |_| story.narrated_beat());
     let is_opening = move || step.index == 0 && shown.get() == Some(0);
     view! {
         <div class="story" data-beat=move || shown.get().map(|index| index + 1)
@@ -90,10 +95,10 @@ pub(super) fn page(step: Step, run: Run, beat_number: usize) -> AnyView {
             <div class="story-card">
                 <div class="story-text" aria-live="polite" tabindex="0" role="group"
                     aria-label="Narration">
-                    <For each=move || shown.get() key=|index| *index
+                    <For each=move || narrated.get() key=|index| *index
                         children=move |index| untrack(|| story.text(index)) />
-                    <Show when=move || shown.get().is_none()>
-                        <p class="muted">"Setting up the cluster …"</p>
+                    <Show when=move || narrated.get().is_none()>
+                        <p class="muted">"Running the cluster …"</p>
                     </Show>
                     {move || story.error.get().map(|error| view! {
                         <p class="learn-note fault">"This lesson disagrees with its run: "{error}</p>
@@ -159,6 +164,12 @@ impl Story {
         self.shown.get() != Some(self.destination.get().beat)
     }
 
+    /// The beat whose text is shown: the destination, once the figures of its stop are known.
+    fn narrated_beat(self) -> Option<usize> {
+        let beat = self.destination.get().beat;
+        (beat < self.stops.read().len()).then_some(beat)
+    }
+
     /// Finds the stops in the background, until all are found or the reader leaves the step.
     fn narrate(self, mut narrator: Narrator<'static>) {
         if self.stops.is_disposed() {
@@ -205,7 +216,8 @@ impl Story {
         self.run.show(latest_view.unwrap_or(self.step.view()));
     }
 
-    fn travel(self, Destination { beat, is_played }: Destination, stop: &Stop) {
+    fn travel(self, destination: Destination, stop: &Stop) {
+        let Destination { beat, is_played } = destination;
         let player = self.run.player;
         // The text describes the authored run, so any change made through the picture is dropped.
         if self.run.is_modified() {
@@ -220,8 +232,24 @@ impl Story {
             let lead_in = self.beat(beat).cue.lead_in.map_or(u64::MAX, |lead_in| lead_in.0);
             start = stop.at.0.saturating_sub(lead_in).max(self.stops.read()[previous].at.0);
         }
+        let end = stop.at.0;
+        player.pause();
         player.seek(start);
-        player.glide_to(stop.at.0);
+        let has_motion = start < end && !player.reduced_motion.get();
+        if has_motion && self.is_travelling() {
+            // The reader may have moved on or left the step during the pause.
+            let is_still_wanted = move || self.destination.try_get_untracked() == Some(destination);
+            set_timeout(
+                move || {
+                    if is_still_wanted() {
+                        player.glide_to(end);
+                    }
+                },
+                READING_PAUSE,
+            );
+        } else {
+            player.glide_to(end);
+        }
     }
 
     fn arrive(self, beat: usize, stop: Stop) {
@@ -278,13 +306,14 @@ impl Story {
             figure::substitute(&beat.text(), |name| figures.get(name).cloned().unwrap_or_default());
         let mut prose = Prose::new(self.step, None);
         (0..index).for_each(|earlier| prose.skip_terms_of(&self.beat(earlier).text()));
-        let sentences = prose.blocks(&text);
+        // Each sentence becomes a paragraph, so that the style sheet can hold back the second.
+        let paragraphs = prose.blocks(&sentences(&text).join("\n\n"));
         let answer = self.answers.read_value()[index];
         let question = beat
             .predictions()
             .next()
             .map(|question| blocks::prediction(question, &mut prose, answer));
-        view! { <div class="story-beat">{sentences}{question}</div> }.into_any()
+        view! { <div class="story-beat">{paragraphs}{question}</div> }.into_any()
     }
 
     /// The meters of the destination, which count along while the run plays there.

@@ -67,8 +67,14 @@ pub fn closeup(player: Player, cluster: usize, read: ReadKeyMap) -> AnyView {
         let mut highlights = Vec::from_iter(targets.iter().filter_map(highlight_name));
         highlights.extend(player.read(lasting_highlights));
         let (statuses, map) = (statuses.get(), map.read());
-        let subject =
-            Subject { map: &map, statuses: &statuses, highlights: &highlights, inputs: &inputs };
+        let total_moved = if inputs.is_empty() { 0 } else { player.read(moved_key_count) };
+        let subject = Subject {
+            map: &map,
+            statuses: &statuses,
+            highlights: &highlights,
+            inputs: &inputs,
+            total_moved,
+        };
         if size.width > 0.0 && !map.nodes.is_empty() {
             lay_out(subject, size)
         } else {
@@ -100,7 +106,13 @@ pub fn closeup(player: Player, cluster: usize, read: ReadKeyMap) -> AnyView {
                 style=("--unit", move || format!("{}px", scene.read().zoom))
                 style:width=move || elements::length(scene.read().size.width)
                 style:height=move || elements::length(scene.read().size.height)>
-                <svg viewBox=view_box aria-hidden="true">{strokes}</svg>
+                <svg viewBox=view_box aria-hidden="true">
+                    <pattern id="key-map-hatch" width="7" height="7" patternUnits="userSpaceOnUse"
+                        patternTransform="rotate(45)">
+                        <rect width="2.5" height="7"></rect>
+                    </pattern>
+                    {strokes}
+                </svg>
                 {sliders}
                 {marks}
             </div>
@@ -141,7 +153,21 @@ fn lasting_highlights(session: &Session) -> Vec<String> {
     let racks = options.racks.iter().map(|nodes| format!("rack {}", nodes.join(" ")));
     let limit = options.key_limit.map(|limit| format!("limit {limit}"));
     let hidden = OPTIONAL_PARTS.into_iter().filter(|part| options.hides(part));
-    racks.chain(limit).chain(hidden.map(|part| format!("hide {part}"))).collect()
+    let limits = session.text().lines().filter_map(expected_limit).chain(limit);
+    racks.chain(limits).chain(hidden.map(|part| format!("hide {part}"))).collect()
+}
+
+/// The highlight `limit n1 5` for the line `expect keys(n1) <= 5`. A task's goals become such
+/// lines, so the picture draws the very limits by which the answer is graded.
+fn expected_limit(line: &str) -> Option<String> {
+    let comparison = line.trim().strip_prefix("expect")?.trim_start().strip_prefix("keys(")?;
+    let (node, limit) = comparison.split_once(") <= ")?;
+    Some(format!("limit {node} {limit}"))
+}
+
+fn moved_key_count(session: &Session) -> u64 {
+    let moved = session.metric("moved-keys", None);
+    moved.map_or(0, |count| count.millionths.unsigned_abs() / 1_000_000)
 }
 
 /// The words by which the layout recognizes a highlight; `None` if this picture cannot show it.

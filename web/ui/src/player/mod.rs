@@ -118,7 +118,8 @@ pub struct Player {
     pub highlights: RwSignal<Option<Vec<Target>>>,
     /// Whether the animation frame loop has work.
     animating: RwSignal<bool>,
-    pub(crate) reduced_motion: Signal<bool>,
+    /// Whether the user prefers jumps to animation.
+    pub reduced_motion: Signal<bool>,
     frame_state: StoredValue<playback::FrameState>,
     refresh_state: StoredValue<refresh::RefreshState>,
     shared_memos: StoredValue<SharedMemos, LocalStorage>,

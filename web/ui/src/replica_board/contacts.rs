@@ -43,3 +43,21 @@ pub(super) fn contact(
     }
     last_peer.filter(is_reachable)
 }
+
+/// The time at which a node sent the answer that completed the `latest` request of `client`.
+pub(super) fn answered_at(
+    context: BoardContext<'_>,
+    client: NodeId,
+    latest: &LatestRequest,
+) -> Option<u64> {
+    let completed_at = latest.completed_at?;
+    let trace = context.session.trace();
+    let seqs = trace.recent(context.session.seq_after(context.snapshot.now), MAX_SCANNED_EVENTS);
+    let delivery = trace.since(seqs.start).take(seqs.len()).find(|event| {
+        let is_delivery = matches!(event.kind, SimEventKind::Delivered { .. });
+        is_delivery && event.node == client && event.at.0 == completed_at
+    })?;
+    // Looking up a message that was sent long ago would cause a replay.
+    let send = seqs.contains(&delivery.cause).then(|| trace.get(delivery.cause))??;
+    Some(send.at.0)
+}

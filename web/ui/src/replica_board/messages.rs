@@ -30,6 +30,8 @@ const ARROWHEAD_PX: f64 = 12.0;
 const LABEL_HEIGHT_PX: f64 = 46.0;
 /// More equal labels than this would hide their arrows, so only one of them is kept.
 const MAX_EQUAL_LABELS: usize = 2;
+/// With more labels than this, the messages on one link share a label.
+const MAX_UNCROWDED_LABELS: usize = 3;
 /// Messages leave a row this far below its middle and arrive as far above it, so that a message and
 /// its reply have separate arrows.
 const PORT_OFFSET: f64 = 2.5;
@@ -118,7 +120,7 @@ struct Flight {
     description: String,
     route: Route,
     stroke: Stroke,
-    /// The color of the value that the message carries.
+    /// The color of the value that the message carries, or else that of its client.
     hue: Option<String>,
     position: Point,
     is_highlighted: bool,
@@ -248,12 +250,14 @@ fn flight(
     };
     let parts = ["messages".to_owned(), format!("message {} {}", from.name, to.name)];
     let content = if label.is_empty() { message.kind } else { &label };
+    let client =
+        scene.clients.iter().find(|node| [message.from, message.to].contains(&node.card.id));
     Some(Flight {
         seq: message.seq,
         direction: direction(&from, &to),
         description: format!("{content} to {}, from {}", to.name, from.name),
         stroke: if label.is_empty() { Stroke::Routine } else { Stroke::Arrow },
-        hue: label_hue(scene, &label),
+        hue: label_hue(scene, &label).or_else(|| client?.card.hue.clone()),
         label,
         route,
         position: route.at(END_MARGIN + fraction * (1.0 - 2.0 * END_MARGIN)),
@@ -290,6 +294,31 @@ fn merge_repetitions(flights: &mut [Flight]) {
         if flights[..index].iter().any(repeats) {
             flights[index].label.clear();
         }
+    }
+}
+
+/// In a crowded gutter, the first message on a link stands for those that follow it. A highlighted
+/// or lost message keeps its own label.
+fn merge_links(flights: &mut [Flight]) {
+    if flights.iter().filter(|flight| !flight.label.is_empty()).count() <= MAX_UNCROWDED_LABELS {
+        return;
+    }
+    let can_merge = |flight: &Flight| {
+        flight.stroke == Stroke::Arrow && !flight.is_highlighted && !flight.label.is_empty()
+    };
+    let mut remaining = flights;
+    while let Some((first, later)) = remaining.split_first_mut() {
+        let mut merged = 0;
+        for flight in later.iter_mut() {
+            if can_merge(first) && can_merge(flight) && flight.direction == first.direction {
+                flight.label.clear();
+                merged += 1;
+            }
+        }
+        if merged > 0 {
+            first.label = format!("{}\nand {merged} more", first.label);
+        }
+        remaining = later;
     }
 }
 
@@ -338,6 +367,7 @@ fn flights(player: Player, scene: &Scene, gutter: Size, has_clients_on_top: bool
         broken.chain(flights).filter(|flight| flight.is_highlighted || !scene.hides_traffic);
     let mut flights: Vec<_> = shown.take(MAX_MESSAGES).collect();
     merge_repetitions(&mut flights);
+    merge_links(&mut flights);
     merge_equal_labels(&mut flights);
     drop_surplus_labels(&mut flights, ((gutter.height / LABEL_HEIGHT_PX) as usize).max(MIN_LABELS));
     let labelled = flights.iter_mut().filter(|flight| !flight.label.is_empty());

@@ -36,7 +36,7 @@ pub const MAX_ROWS: usize = 7;
 /// Requests up to this time only prepare a lesson, by storing a first value or finding the leader.
 pub const SETUP_END_MICROS: u64 = 200_000;
 /// From this time on, the answered requests of the set-up are hidden.
-const STORY_START_MICROS: u64 = 290_000;
+pub const STORY_START_MICROS: u64 = 290_000;
 
 /// The input from which a lab builds its board.
 #[derive(Clone, Copy)]

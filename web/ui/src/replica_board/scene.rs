@@ -13,7 +13,7 @@ use shardlab_layout::unit;
 use shardlab_layout::wording::capitalize;
 use shardlab_runtime::client::display::LatestRequest;
 
-use super::contacts::contact;
+use super::contacts::{answered_at, contact};
 use super::{Board, BoardContext, Card, MAX_ROWS, Tile, TimeAxis, answer_tile, request_period};
 use crate::picture::{cluster_nodes, describe_partition};
 use crate::player::Target;
@@ -171,7 +171,8 @@ fn place_beside_reachable_rows(
 }
 
 /// Puts the clients' latest operations on one time axis. Consistency depends on whether one
-/// operation ended before another began, which the bars show.
+/// operation ended before another began, which the bars show. On request, a dot marks the instant at
+/// which a node answered.
 fn history(context: BoardContext<'_>, board: &Board, clients: &[NodeCard]) -> Vec<Tile> {
     let now = context.snapshot.now.0;
     let operations: Vec<_> = clients
@@ -182,7 +183,12 @@ fn history(context: BoardContext<'_>, board: &Board, clients: &[NodeCard]) -> Ve
         TimeAxis::covering(now, operations.iter().map(|(_, latest)| request_period(latest, now)));
     let tracks = operations.iter().map(|(id, latest)| {
         let answer = answer_tile(context, latest);
-        let track = axis.track([axis.bar(answer.look, "", &request_period(latest, now))]);
+        let mut bars = vec![axis.bar(answer.look, "", &request_period(latest, now))];
+        if context.has_part("instants") {
+            let instant = answered_at(context, *id, latest);
+            bars.extend(instant.map(|time| axis.bar("instant", "", &(time..time))));
+        }
+        let track = axis.track(bars);
         let text = format!("{}: {}", context.display_name(*id), latest.request);
         let hue = Some(client_hue(context.name(*id)).to_owned());
         Tile { text, caption: answer.text, hue, ..track }
@@ -292,6 +298,22 @@ fn client_card(context: BoardContext<'_>, board: &Board, id: NodeId) -> Card {
     Card { id, hue, is_in_charge: false, notes, timer: None, cells: Vec::new() }
 }
 
+/// A machine that has lost only one of its links to its peers is not isolated, so its note names
+/// that link.
+fn cut_off_note(context: BoardContext<'_>, node: &NodeSnapshot) -> String {
+    let peers = context.snapshot.nodes.iter().filter(|peer| {
+        peer.id != node.id && peer.cluster == node.cluster && peer.role == node.role
+    });
+    let (reachable, lost): (Vec<&NodeSnapshot>, Vec<&NodeSnapshot>) =
+        peers.partition(|peer| context.are_connected([node.id, peer.id]));
+    match lost.as_slice() {
+        [peer] if node.role != Role::Client && !reachable.is_empty() => {
+            format!("no link to {}", context.name(peer.id))
+        }
+        _ => CUT_OFF.to_owned(),
+    }
+}
+
 /// Adds notes about the machine's power, reachability and clock. The caller assigns the slot.
 fn with_faults(
     context: BoardContext<'_>,
@@ -306,7 +328,9 @@ fn with_faults(
     match state.power {
         PowerState::Down => card.notes.insert(0, Tile::new("fault", "crashed")),
         PowerState::Paused => card.notes.push(Tile::new("waiting", "paused")),
-        PowerState::Up if is_cut_off => card.notes.push(Tile::new("waiting", CUT_OFF)),
+        PowerState::Up if is_cut_off => {
+            card.notes.push(Tile::new("waiting", cut_off_note(context, state)))
+        }
         PowerState::Up => {}
     }
     let clock = clock_note(context, drift_ppm, state);

@@ -21,7 +21,7 @@ pub struct Bar {
     pub percent: Range<f64>,
 }
 
-/// A stretch of simulated time that begins and ends at round numbers.
+/// A stretch of simulated time, with ticks at round numbers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TimeAxis {
     micros: Range<u64>,
@@ -37,12 +37,14 @@ impl TimeAxis {
         let (start, end) = periods.fold((now, now), |(start, end), period| {
             (start.min(period.start), end.max(period.end))
         });
-        // The step is the smallest of 1, 2, 5, 10, 20, 50 ms and so on that needs few enough ticks.
-        let step = (3..18)
-            .flat_map(|exponent| [1, 2, 5].map(|digit| digit * 10_u64.pow(exponent)))
-            .find(|step| step * MAX_INTERVALS >= end - start)
-            .unwrap_or(end - start);
+        let step = tick_distance(end - start);
         Self { micros: start - start % step..(end - end % step).saturating_add(step), step, now }
+    }
+
+    /// An axis with exactly these ends, for a picture whose scale must hold still.
+    #[must_use]
+    pub fn spanning(now: u64, micros: Range<u64>) -> Self {
+        Self { step: tick_distance(micros.end.saturating_sub(micros.start)), micros, now }
     }
 
     fn percent(&self, time: u64) -> f64 {
@@ -69,13 +71,22 @@ impl TimeAxis {
     /// A track that labels the round times and the present.
     #[must_use]
     pub fn scale(&self) -> Tile {
+        let origin = self.micros.start - self.micros.start % self.step;
         let times = (1..=MAX_INTERVALS + 1)
-            .map(|count| self.micros.start.saturating_add(count * self.step))
+            .map(|count| origin.saturating_add(count * self.step))
             .take_while(|time| *time < self.micros.end);
         let ticks = times.map(|time| self.bar("tick", unit::time(time as f64), &(time..time)));
         let now = self.bar("tick present", "now", &(self.now..self.now));
         Tile { bars: ticks.chain([now]).collect(), ..Tile::new("track scale", "") }
     }
+}
+
+/// The smallest of 1, 2, 5, 10, 20, 50 ms and so on that needs few enough ticks for `length`.
+fn tick_distance(length: u64) -> u64 {
+    (3..18)
+        .flat_map(|exponent| [1, 2, 5].map(|digit| digit * 10_u64.pow(exponent)))
+        .find(|step| step * MAX_INTERVALS >= length)
+        .unwrap_or(length)
 }
 
 #[cfg(test)]

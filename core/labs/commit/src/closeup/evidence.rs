@@ -9,6 +9,7 @@ use crate::display::txn_name;
 use crate::group::ReplicatedWal;
 use crate::ledger::GlobalLedger;
 use crate::message::{AttemptId, BankEventKind};
+use crate::snapshot::LATEST;
 use crate::wal::WalRecord;
 use crate::{Message, Process};
 use alloc::collections::BTreeMap;
@@ -29,34 +30,59 @@ const MAX_SCANNED_ENTRIES: u64 = 500;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub enum AuditProgress {
     Asked,
+    /// The request has arrived, but the shard holds its answer back, usually because of a lock.
+    Waiting,
     /// The shard found a commit in the audit's uncertainty interval.
     Uncertain,
     /// The sum of the shard's balances at the audit's timestamp.
     Read(i64),
 }
 
-/// The progress of the latest audit, by the name of each node that it has asked.
+/// The latest audit, which may still be running.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct AuditView {
+    /// `None` if the audit reads each shard's current state instead of a snapshot.
+    pub read_ts: Option<u64>,
+    /// By the name of each node that the audit has asked. Empty if there is no recent audit.
+    pub progress: BTreeMap<String, AuditProgress>,
+}
+
+/// The latest audit at the playback position.
 #[must_use]
-pub fn audit_progress(session: &Session, cluster: usize) -> BTreeMap<String, AuditProgress> {
+pub fn latest_audit(session: &Session, cluster: usize) -> AuditView {
     let seqs = session.seqs_of_last(AUDIT_HISTORY, MAX_SCANNED_EVENTS);
     let nodes = session.cluster_nodes::<Process>(cluster);
     let events = session.trace().since(seqs.start).take(seqs.len());
-    let updates = events.filter(|event| nodes.contains(event.node)).filter_map(|event| {
-        let SimEventKind::Sent { to, message, .. } = &event.kind else { return None };
-        match message.get::<Process>()? {
-            Message::Read(_) => Some((*to, AuditProgress::Asked)),
-            Message::Sum(reply) if reply.subtotal.uncertain_ts != 0 => {
-                Some((event.node, AuditProgress::Uncertain))
+    let mut audit = AuditView::default();
+    // The event that sent the latest request to each node.
+    let mut requests = BTreeMap::new();
+    for event in events.filter(|event| nodes.contains(event.node)) {
+        let (node, progress) = match &event.kind {
+            SimEventKind::Sent { to, message, .. } => match message.get::<Process>() {
+                Some(Message::Read(read)) => {
+                    requests.insert(*to, event.seq);
+                    audit.read_ts = (read.read_ts != LATEST).then_some(read.read_ts);
+                    (*to, AuditProgress::Asked)
+                }
+                Some(Message::Sum(reply)) => {
+                    // A duplicate of the request must not hide the answer.
+                    requests.remove(&event.node);
+                    if reply.subtotal.uncertain_ts == 0 {
+                        (event.node, AuditProgress::Read(reply.subtotal.sum))
+                    } else {
+                        (event.node, AuditProgress::Uncertain)
+                    }
+                }
+                _ => continue,
+            },
+            SimEventKind::Delivered { .. } if requests.get(&event.node) == Some(&event.cause) => {
+                (event.node, AuditProgress::Waiting)
             }
-            Message::Sum(reply) => Some((event.node, AuditProgress::Read(reply.subtotal.sum))),
-            _ => None,
-        }
-    });
-    let mut latest = BTreeMap::new();
-    for (node, progress) in updates {
-        latest.insert(session.node_name(node), progress);
+            _ => continue,
+        };
+        audit.progress.insert(session.node_name(node), progress);
     }
-    latest
+    audit
 }
 
 /// The state of a commit decision that a replica of the coordinator has logged.
@@ -144,6 +170,20 @@ mod tests {
     fn compacted_decision_is_not_mistaken_for_no_decision() {
         assert_eq!(copies_at("1500ms", 1), [DecisionCopy::OnDisk; 3]);
         assert_eq!(copies_at("70s", 1), [DecisionCopy::Compacted; 3]);
+    }
+
+    #[test]
+    fn audit_waits_at_an_abandoned_lock() {
+        let text = "network latency 10ms\n\
+            transfers 2 shards, 2 accounts = 100, percolator, snapshot-reads\n\
+            at 100ms pay 30 from 1 to 2\nat 185ms crash coordinator\nat 200ms audit\nend 300ms";
+        let mut session = Session::open(LABS, text);
+        session.run_to_end();
+        session.seek(session.end());
+        let audit = latest_audit(&session, 0);
+        assert_eq!(audit.read_ts, Some(3));
+        let progress = Vec::from_iter(audit.progress.into_values());
+        assert_eq!(progress, [AuditProgress::Read(70), AuditProgress::Waiting]);
     }
 
     #[test]

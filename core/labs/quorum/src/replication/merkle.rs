@@ -66,6 +66,12 @@ impl MerkleTree {
         self.nodes[1]
     }
 
+    /// All hashes, level by level from the root.
+    #[must_use]
+    pub fn hashes(&self) -> &[u64] {
+        &self.nodes[1..]
+    }
+
     /// Size on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {

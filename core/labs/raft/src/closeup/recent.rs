@@ -14,13 +14,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::{NodeId, Time};
-use shardlab_raft::{Body, RaftEvent, Term};
+use core::ops::RangeInclusive;
+use shardlab_base::{NodeId, NodeTable, Time};
+use shardlab_raft::{Body, Entry, RaftEvent, Role, Term};
 use shardlab_runtime::client::display::LatestRequest;
 use shardlab_runtime::client::{ClientEvent, Invocation, Op, OpKind, Outcome};
 use shardlab_runtime::lab::{self, ClusterView, TraceEvent};
 use shardlab_runtime::session::Session;
-use shardlab_sim::{Event, SimEventKind};
+use shardlab_sim::{Event, Fault, SimEventKind};
 use shardlab_storage::Value;
 
 /// Bounds the work per view. Older events are ignored.
@@ -30,7 +31,7 @@ const MAX_LISTED_VALUES: usize = 32;
 /// The facts about one group that a single pass over its recent events has collected.
 #[derive(Default)]
 pub(super) struct RecentEvents<'t> {
-    replicas: BTreeMap<NodeId, ReplicaHistory>,
+    replicas: BTreeMap<NodeId, ReplicaHistory<'t>>,
     operations: BTreeMap<NodeId, Operation<'t>>,
     /// The latest event in which any client began an operation.
     last_invocation_seq: u32,
@@ -38,6 +39,8 @@ pub(super) struct RecentEvents<'t> {
     pub(super) committed_terms: BTreeMap<u64, Term>,
     /// The latest request that each client has sent.
     pub(super) sent_requests: BTreeMap<NodeId, &'t ClientRequest>,
+    /// The sends of the messages that the scenario has delayed.
+    pub(super) delayed_sends: BTreeSet<u32>,
     pub(super) written_values: Vec<String>,
     pub(super) has_appends: bool,
 }
@@ -56,8 +59,17 @@ struct Operation<'t> {
 
 /// One replica's log and reads, as far as the scanned events reveal them.
 #[derive(Default)]
-struct ReplicaHistory {
+struct ReplicaHistory<'t> {
+    /// Unlike `entries`, this includes the last entry of an installed snapshot.
     entry_terms: BTreeMap<u64, Term>,
+    entries: BTreeMap<u64, &'t Entry<Kv>>,
+    /// The entries that the latest truncation removed.
+    erased_entries: BTreeMap<u64, &'t Entry<Kv>>,
+    /// The term of the replica's latest candidacy.
+    campaign_term: Option<Term>,
+    /// The votes that have arrived for that term. A voter's own state would not do, because it
+    /// forgets its vote in a later term, or through a planted bug.
+    received_votes: BTreeSet<NodeId>,
     /// The entries that the state machine recognized as retries and did not apply.
     skipped_indexes: BTreeSet<u64>,
     commit_index: Option<u64>,
@@ -75,6 +87,8 @@ struct LeaderRead {
     index: Option<u64>,
     /// The confirming heartbeat round, once it has started.
     round: Option<u64>,
+    /// The sends of that round's heartbeats.
+    question_seqs: Vec<u32>,
     /// The reply was sent while the request was being handled, as happens under a lease.
     was_answered_at_once: bool,
 }
@@ -112,10 +126,13 @@ impl<'t> RecentEvents<'t> {
                     recent.on_client_event(event, step);
                 }
                 // Looking up a message that was sent long ago would cause a replay.
-                SimEventKind::Delivered { .. } if seqs.contains(&event.cause) => {
-                    if trace.get(event.cause).and_then(sent_message).is_some_and(needs_leadership) {
-                        replica.start_read(event.seq);
+                SimEventKind::Delivered { from } if seqs.contains(&event.cause) => {
+                    if let Some(message) = trace.get(event.cause).and_then(sent_message) {
+                        replica.on_delivery(event.seq, *from, message);
                     }
+                }
+                SimEventKind::Fault(Fault::MessageDelayed { .. }) => {
+                    recent.delayed_sends.insert(event.cause);
                 }
                 SimEventKind::Sent { .. } => {
                     replica.on_send(event);
@@ -186,6 +203,29 @@ impl<'t> RecentEvents<'t> {
         self.replicas.get(&node).is_some_and(|replica| replica.skipped_indexes.contains(&index))
     }
 
+    /// The labels of the entries at `indexes` that `node` last erased.
+    pub(super) fn erased_entries(
+        &self,
+        node: NodeId,
+        indexes: &RangeInclusive<u64>,
+        nodes: &NodeTable,
+    ) -> BTreeMap<u64, String> {
+        let erased =
+            self.replicas.get(&node).into_iter().flat_map(|replica| &replica.erased_entries);
+        let visible = erased.filter(|(index, _)| indexes.contains(*index));
+        visible.map(|(index, entry)| (*index, wording::entry(entry, nodes))).collect()
+    }
+
+    pub(super) fn received_votes(&self, node: NodeId) -> BTreeSet<NodeId> {
+        self.replicas.get(&node).map(|replica| replica.received_votes.clone()).unwrap_or_default()
+    }
+
+    /// The sends with which each leader asked to have its latest read confirmed.
+    pub(super) fn read_questions(&self) -> impl Iterator<Item = u32> {
+        let reads = self.replicas.values().filter_map(|replica| replica.read.as_ref());
+        reads.flat_map(|read| read.question_seqs.iter().copied())
+    }
+
     /// Whether `message` is a heartbeat that checks the leadership for a read, or the reply to one.
     pub(super) fn confirms_read(&self, message: &Message, from: NodeId, to: NodeId) -> bool {
         let Message::Raft(message) = message else { return false };
@@ -202,9 +242,10 @@ impl<'t> RecentEvents<'t> {
         let history = self.replicas.get(&node)?;
         let read = history.read.as_ref()?;
         let progress = if read.was_answered_at_once {
-            ReadProgress { text: "read answered without asking".into(), is_waiting: false }
+            ReadProgress { text: "read answered without asking".into(), ..ReadProgress::default() }
         } else if history.awaits_first_commit {
-            ReadProgress { text: "read waits for the no-op".into(), is_waiting: true }
+            let text = "read waits for the no-op".into();
+            ReadProgress { text, is_waiting: true, ..ReadProgress::default() }
         } else {
             read.confirmations(node, leader)
         };
@@ -227,13 +268,10 @@ impl LeaderRead {
         let lacks_majority =
             |voters: &[NodeId]| !voters.is_empty() && count(voters) <= voters.len() / 2;
         let members = leader.raft().members();
-        let index = self.index.map(|index| format!(" at {index}")).unwrap_or_default();
         ReadProgress {
-            text: format!(
-                "read{index}: {} of {} confirm",
-                count(&members.voters),
-                members.voters.len()
-            ),
+            text: format!("{} of {} confirm", count(&members.voters), members.voters.len()),
+            read_index: self.index,
+            confirmed_by: members.voters.iter().filter(has_confirmed).copied().collect(),
             is_waiting: lacks_majority(&members.voters) || lacks_majority(&members.outgoing),
         }
     }
@@ -263,12 +301,25 @@ impl Operation<'_> {
     }
 }
 
-impl ReplicaHistory {
+impl<'t> ReplicaHistory<'t> {
+    fn on_delivery(&mut self, delivery_seq: u32, from: NodeId, message: &Message) {
+        if needs_leadership(message) {
+            self.start_read(delivery_seq);
+        }
+        if let Message::Raft(message) = message
+            && matches!(message.body, Body::Vote { granted: true, pre_vote: false, .. })
+            && self.campaign_term == Some(message.term)
+        {
+            self.received_votes.insert(from);
+        }
+    }
+
     fn start_read(&mut self, delivery_seq: u32) {
         self.read = Some(LeaderRead {
             delivery_seq,
             index: self.commit_index,
             round: None,
+            question_seqs: Vec::new(),
             was_answered_at_once: false,
         });
     }
@@ -283,10 +334,13 @@ impl ReplicaHistory {
             }
             (Some(Message::Raft(message)), read) => {
                 let Body::Heartbeat { round, .. } = message.body else { return };
-                if let Some(read) = read
-                    && round > self.last_round
-                {
-                    read.round.get_or_insert(round);
+                if let Some(read) = read {
+                    if round > self.last_round {
+                        read.round.get_or_insert(round);
+                    }
+                    if read.round == Some(round) {
+                        read.question_seqs.push(event.seq);
+                    }
                 }
                 self.last_round = self.last_round.max(round);
             }
@@ -294,9 +348,17 @@ impl ReplicaHistory {
         }
     }
 
-    fn on_raft_event(&mut self, event: &RaftEvent<Kv>, committed_terms: &mut BTreeMap<u64, Term>) {
+    fn on_raft_event(
+        &mut self,
+        event: &'t RaftEvent<Kv>,
+        committed_terms: &mut BTreeMap<u64, Term>,
+    ) {
         match event {
-            RaftEvent::RoleChanged { .. } => {
+            RaftEvent::RoleChanged { role, term, .. } => {
+                if *role == Role::Candidate {
+                    self.campaign_term = Some(*term);
+                    self.received_votes.clear();
+                }
                 self.read = None;
                 self.last_round = 0;
                 self.awaits_first_commit = true;
@@ -304,6 +366,10 @@ impl ReplicaHistory {
             RaftEvent::Appended { after, entries } => {
                 self.entry_terms
                     .extend((after.0 + 1..).zip(entries.iter().map(|entry| entry.term)));
+                self.entries.extend((after.0 + 1..).zip(entries.iter()));
+            }
+            RaftEvent::Truncated { after } => {
+                self.erased_entries = self.entries.split_off(&(after.0 + 1));
             }
             RaftEvent::SnapshotInstalled { last_included, .. } => {
                 self.entry_terms.insert(last_included.index.0, last_included.term);
@@ -322,6 +388,7 @@ impl ReplicaHistory {
                 {
                     read.index = self.commit_index;
                     read.round = None;
+                    read.question_seqs.clear();
                 }
             }
             _ => {}

@@ -12,6 +12,9 @@ use shardlab_runtime::client::display::format_outcome;
 use shardlab_runtime::client::{Op, OpKind, Outcome};
 use shardlab_storage::Value;
 
+/// The label of a heartbeat that checks the leadership for a read.
+pub(super) const READ_QUESTION: &str = "am I still leader?";
+
 fn command(op: &Op) -> String {
     let key = op.key.text();
     let new = op.value.as_ref().map(Value::short_label).unwrap_or_default();
@@ -74,7 +77,7 @@ pub(super) fn message(
         Message::Raft(message) => {
             let usual = raft_message(&message.body, confirms_read, nodes);
             let label = match topic {
-                Topic::Log | Topic::LogChecks => usual,
+                Topic::Log | Topic::LogChecks | Topic::Commits => usual,
                 Topic::Election | Topic::Terms => {
                     election_message(&message.body).map_or(usual, String::from)
                 }
@@ -88,6 +91,9 @@ pub(super) fn message(
                 }
                 (Topic::LogChecks, Body::Append { prev, .. }) => {
                     format!("{label}\nafter entry {}, term {}", prev.index.0, prev.term.0)
+                }
+                (Topic::Commits, Body::Heartbeat { commit, .. }) => {
+                    format!("{} is committed", commit.index.0)
                 }
                 _ => label,
             }
@@ -138,7 +144,7 @@ fn raft_message(body: &Body<Kv>, confirms_read: bool, nodes: &NodeTable) -> Stri
         Body::Rejected { prev, .. } if prev.0 == u64::MAX => "your term is over".into(),
         Body::Rejected { prev, .. } => format!("no match at {}", prev.0),
         Body::DataLost => "I lost my disk".into(),
-        Body::Heartbeat { .. } if confirms_read => "am I still leader?".into(),
+        Body::Heartbeat { .. } if confirms_read => READ_QUESTION.into(),
         Body::HeartbeatReply { .. } if confirms_read => "yes".into(),
         Body::Heartbeat { .. } | Body::HeartbeatReply { .. } => String::new(),
         Body::InstallSnapshot { last_included, .. } => {

@@ -1,21 +1,20 @@
 //! Each client's cached map and latest request. A client forgets a request once it is answered, so
 //! the request is recovered from the recent trace.
 
-use super::{Scene, ShardMap, short_value};
+use super::{MAX_SEARCHED_EVENTS, Scene, ShardMap, short_value};
 use crate::Process;
+use crate::configuration::ShardId;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use serde::Serialize;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::display::{format_operation, format_outcome};
-use shardlab_runtime::client::{ClientEvent, Op, Outcome};
+use shardlab_runtime::client::{ClientEvent, Invocation, Op, Outcome};
 use shardlab_runtime::lab::TraceEvent;
 use shardlab_sim::SimEventKind;
 use shardlab_storage::{Key, Value};
 
-/// Bounds the search for the request of a client that has long been idle.
-const MAX_SEARCHED_EVENTS: u32 = 20_000;
 /// The period over which the key line counts requests.
 const LOAD_WINDOW: Duration = Duration::seconds(2);
 
@@ -63,6 +62,15 @@ pub(super) fn short_operation(operation: &Op) -> String {
         }
     }
     format_operation(&shortened)
+}
+
+fn short_invocation(invocation: &Invocation) -> String {
+    short_operation(&Op {
+        kind: invocation.kind,
+        key: invocation.key.clone(),
+        value: invocation.value.clone(),
+        expected: invocation.expected.clone(),
+    })
 }
 
 pub(super) fn short_outcome(outcome: &Outcome) -> String {
@@ -135,14 +143,19 @@ impl Scene<'_> {
                 latency: at.since(invoked_at),
             },
         };
-        let text = short_operation(&Op {
-            kind: invocation.kind,
-            key: invocation.key.clone(),
-            value: invocation.value.clone(),
-            expected: invocation.expected.clone(),
-        });
+        let text = short_invocation(invocation);
         let shard = self.latest.shard(&invocation.key).0;
         Some(LatestRequest { text, shard, redirects, timeouts, state })
+    }
+
+    /// The latest request to `shard` with the sequence number `op`, or that number if it is not recent.
+    pub(super) fn describe_recorded_request(&self, shard: ShardId, op: u32) -> String {
+        let text = self.client_events().find_map(|traced| {
+            let ClientEvent::Invoked(invocation) = traced.event else { return None };
+            let is_match = invocation.op == op && self.latest.shard(&invocation.key) == shard;
+            is_match.then(|| short_invocation(invocation))
+        });
+        text.unwrap_or_else(|| format!("request {op}"))
     }
 
     /// Names the key, and its acknowledged value if the write is recent.

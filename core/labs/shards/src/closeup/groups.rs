@@ -7,6 +7,7 @@
 use super::log::{LogEntryView, recent_entries};
 use super::{MAX_GROUPS, MAX_SHARDS, Scene, short_value};
 use crate::Process;
+use crate::bugs::Bug;
 use crate::configuration::{Configuration, ReplicaGroup, ShardId};
 use crate::data::ShardData;
 use crate::inspect::group_leaders;
@@ -62,6 +63,9 @@ pub struct ShardCopy {
     pub rows: Vec<KeyRow>,
     /// The keys that this copy stores beyond those in `rows`.
     pub omitted_keys: u64,
+    /// The requests in the deduplication table. The table would distract from most runs, so it is
+    /// listed only under the planted bug that loses it, and only if a single client has an entry.
+    pub recorded_requests: Option<Vec<String>>,
 }
 
 /// The use that a group makes of its copy of a shard.
@@ -269,7 +273,14 @@ impl Scene<'_> {
         let mut rows: Vec<KeyRow> = keys.iter().map(|key| self.row(key, data, source)).collect();
         rows.sort_by(|first, second| first.key.cmp(&second.key));
         let omitted_keys = data.map_or(0, ShardData::key_count) - stored_and_shown;
-        Some(ShardCopy { shard: shard.0, role, rows, omitted_keys })
+        let recorded_requests = data.and_then(|data| self.recorded_requests(shard, data));
+        Some(ShardCopy { shard: shard.0, role, rows, omitted_keys, recorded_requests })
+    }
+
+    fn recorded_requests(&self, shard: ShardId, data: &ShardData) -> Option<Vec<String>> {
+        let is_shown = self.settings.bugs.contains(Bug::LoseDedup) && data.client_count() <= 1;
+        let describe = |op| self.describe_recorded_request(shard, op);
+        is_shown.then(|| data.recorded_ops().map(describe).collect())
     }
 
     fn row(&self, key: &Key, data: Option<&ShardData>, source: Option<&ShardData>) -> KeyRow {

@@ -2,7 +2,7 @@
 //! polls are left out, because they would bury the few that change the picture.
 
 use super::clients::{short_operation, short_outcome};
-use super::{MAX_GROUPS, Scene, short_value};
+use super::{MAX_GROUPS, MAX_SEARCHED_EVENTS, Scene, short_value};
 use crate::Process;
 use crate::chunk::MigrationChunk;
 use crate::message::{Message, ShardingMessage};
@@ -10,12 +10,15 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::{MessageClass, NodeId, Time};
+use shardlab_base::{Duration, MessageClass, NodeId, Time};
 use shardlab_raft::Role;
 use shardlab_raft::host::GroupId;
+use shardlab_sim::SimEventKind;
 
 const MAX_MESSAGES: usize = 8;
 const MAX_NAMED_KEYS: usize = 2;
+/// A lost message stays in the picture for this long, so that the wait that follows has a visible cause.
+const LOSS_DISPLAY_TIME: Duration = Duration::millis(250);
 
 /// A card of the close-up. Clients and groups are identified by their index in the view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -33,12 +36,24 @@ pub struct TravellingMessage {
     pub from: Endpoint,
     pub to: Endpoint,
     pub sent_at: Time,
-    /// The time at which the network will deliver the message.
+    /// The time at which the network will deliver the message, or at which it lost the message.
     pub due: Time,
+    pub is_lost: bool,
     pub text: String,
     pub class: MessageClass,
     /// Set if the message concerns one shard.
     pub shard: Option<u16>,
+}
+
+/// A message in flight or in the trace, before its nodes are resolved to cards.
+struct Envelope<'m> {
+    send_seq: u32,
+    from: NodeId,
+    to: NodeId,
+    sent_at: Time,
+    due: Time,
+    is_lost: bool,
+    message: &'m Message,
 }
 
 /// The groups and the shard that a message names. A node may host several groups, so its address
@@ -59,37 +74,78 @@ fn describe_chunk(chunk: &MigrationChunk) -> Option<String> {
     if items.len() > MAX_NAMED_KEYS {
         parts.push(format!("+ {} more", items.len() - MAX_NAMED_KEYS));
     }
-    if chunk.handoff.is_some() {
-        parts.push("take over".into());
+    let keys = parts.join(", ");
+    match chunk.handoff {
+        Some(_) if keys.is_empty() => Some("handover".into()),
+        Some(_) => Some(format!("handover: {keys}")),
+        None => (!keys.is_empty()).then_some(keys),
     }
-    (!parts.is_empty()).then(|| parts.join(", "))
 }
 
 impl Scene<'_> {
     /// The messages between two different cards. `clients` lists the clients that are drawn.
     pub(super) fn messages(&self, clients: &[NodeId]) -> Vec<TravellingMessage> {
         let in_flight = self.session.playback_run().world.in_flight();
-        let drawn = in_flight.filter_map(|envelope| {
-            if !self.view.cluster.contains(envelope.from) {
-                return None;
-            }
-            let message = envelope.message.get::<Process>()?;
-            let text = Self::describe(message)?;
-            let addressing = self.addressing(message);
-            let from = self.endpoint(envelope.from, addressing.from, clients)?;
-            let to = self.endpoint(envelope.to, addressing.to, clients)?;
-            (from != to).then_some(TravellingMessage {
-                send_seq: envelope.send_seq,
-                from,
-                to,
-                sent_at: envelope.sent_at,
-                due: envelope.due,
-                text,
-                class: message.class(),
-                shard: addressing.shard,
+        let envelopes = in_flight.filter_map(|sent| {
+            Some(Envelope {
+                send_seq: sent.send_seq,
+                from: sent.from,
+                to: sent.to,
+                sent_at: sent.sent_at,
+                due: sent.due,
+                is_lost: false,
+                message: sent.message.get::<Process>()?,
             })
         });
-        drawn.take(MAX_MESSAGES).collect()
+        let drawn = envelopes.filter_map(|envelope| self.between_cards(&envelope, clients));
+        drawn.chain(self.latest_lost_message(clients)).take(MAX_MESSAGES).collect()
+    }
+
+    fn latest_lost_message(&self, clients: &[NodeId]) -> Option<TravellingMessage> {
+        let (trace, since) = (self.session.trace(), self.session.now() - LOSS_DISPLAY_TIME);
+        let seqs = trace.recent(self.session.playback_run().event_count(), MAX_SEARCHED_EVENTS);
+        let events = seqs.rev().filter_map(|seq| trace.get(seq));
+        events.take_while(|event| event.at >= since).find_map(|event| {
+            let SimEventKind::Lost { .. } = event.kind else { return None };
+            let send = trace.get(event.cause)?;
+            let SimEventKind::Sent { to, message, .. } = &send.kind else { return None };
+            let envelope = Envelope {
+                send_seq: send.seq,
+                from: send.node,
+                to: *to,
+                sent_at: send.at,
+                due: event.at,
+                is_lost: true,
+                message: message.get::<Process>()?,
+            };
+            self.between_cards(&envelope, clients)
+        })
+    }
+
+    /// `None` unless the message is of a kind that is drawn, and its ends are two different cards.
+    fn between_cards(
+        &self,
+        envelope: &Envelope<'_>,
+        clients: &[NodeId],
+    ) -> Option<TravellingMessage> {
+        if !self.view.cluster.contains(envelope.from) {
+            return None;
+        }
+        let text = Self::describe(envelope.message)?;
+        let addressing = self.addressing(envelope.message);
+        let from = self.endpoint(envelope.from, addressing.from, clients)?;
+        let to = self.endpoint(envelope.to, addressing.to, clients)?;
+        (from != to).then_some(TravellingMessage {
+            send_seq: envelope.send_seq,
+            from,
+            to,
+            sent_at: envelope.sent_at,
+            due: envelope.due,
+            is_lost: envelope.is_lost,
+            text,
+            class: envelope.message.class(),
+            shard: addressing.shard,
+        })
     }
 
     /// Returns `None` for a message that is not drawn.

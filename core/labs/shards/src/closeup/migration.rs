@@ -4,13 +4,16 @@
 //! first, so the shard is unavailable for the whole copy. Catch-up copies first, and freezes only
 //! for the last writes. On-demand migration switches at once, and copies while the target serves.
 
-use super::{Scene, TravellingMessage};
+use super::{MAX_SEARCHED_EVENTS, Scene, TravellingMessage};
+use crate::controller::ControllerCommand;
 use crate::inspect::MigrationPhase;
 use crate::strategy::MigrationStrategy;
+use crate::{Process, ShardEvent};
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::{Duration, MessageClass};
+use shardlab_base::{Duration, MessageClass, NodeId};
+use shardlab_sim::SimEventKind;
 
 /// A step that a learner can tell apart in the picture.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -40,6 +43,14 @@ pub struct MoveView {
     pub is_cancelled: bool,
     /// The time so far during which neither group has served the shard.
     pub downtime: Duration,
+}
+
+/// A move that an operator has requested, but that the controller has not committed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct PendingMove {
+    pub shard: u16,
+    /// The label of the target group.
+    pub to: String,
 }
 
 fn steps(strategy: MigrationStrategy) -> &'static [MoveStep] {
@@ -73,12 +84,37 @@ fn current_step(
 }
 
 impl Scene<'_> {
+    /// The operator's latest command, if that is a move which a controller node still holds.
+    pub(super) fn pending_move(&self) -> Option<PendingMove> {
+        let holds_command = |node: &NodeId| match self.view.cluster.machine(*node) {
+            Some(Process::Server(server)) => server.pending_command_count() > 0,
+            _ => false,
+        };
+        let holder =
+            self.settings.sharding.layout.controllers.iter().copied().find(holds_command)?;
+        let trace = self.session.trace();
+        let seqs = trace.recent(self.session.playback_run().event_count(), MAX_SEARCHED_EVENTS);
+        let command = seqs.rev().find_map(|seq| {
+            let event = trace.get(seq).filter(|event| event.node == holder)?;
+            let SimEventKind::Traced(traced) = &event.kind else { return None };
+            match traced.get::<Process>()? {
+                ShardEvent::CommandReceived { command, .. } => Some(command),
+                _ => None,
+            }
+        })?;
+        let ControllerCommand::Move(shard, target) = **command else { return None };
+        // A follower holds a command for a moment after the leader has committed it.
+        (self.latest.owner(shard) != Some(target))
+            .then(|| PendingMove { shard: shard.0, to: self.group_label(Some(target)) })
+    }
+
     pub(super) fn migration(&self, messages: &[TravellingMessage]) -> Option<MoveView> {
         let records = &self.metrics.migrations;
         let record = records.iter().find(|record| record.ended_at.is_none()).or(records.last())?;
         let (shard, strategy) = (record.shard.0, self.settings.strategy);
         let has_chunk_in_flight = messages
             .iter()
+            .filter(|message| !message.is_lost)
             .any(|message| message.class == MessageClass::Bulk && message.shard == Some(shard));
         let mut steps = steps(strategy).to_vec();
         // With this planted bug, the source never stops serving.

@@ -174,3 +174,29 @@ fn the_scale_of_a_chart_holds_still() {
     let highest = |millis| load_charts(&session_at(millis), 0)[0].highest.to_bits();
     assert_eq!(highest(700), highest(2_900));
 }
+
+#[test]
+fn a_retry_storm_shows_its_attempts_its_capacity_and_its_abandoned_reads() {
+    let scenario = r#"# closeup: load throughput
+sql      1 shard, timeout 200ms, election 150ms..300ms, heartbeat 50ms
+network  latency 40ms
+at 0ms   network latency 1ms
+at 50ms  setup: run "create table posts (id int primary key); insert into posts values (1)"
+retry    driver, attempts 4
+at 450ms node n1 entry 25ms
+workload 20/s, steady, 128 clients, from 500ms, "select id from posts where id = 1"
+at 2s    node n1 slow 10x
+at 2700ms node n1 slow 1x
+end      6s"#;
+    let mut session = Session::open(LABS, scenario);
+    session.run_to_end();
+    session.seek(Time(5_000_000));
+    let charts = load_charts(&session, 0);
+    let attempts = charts[0].lines.iter().find(|line| line.name == "attempts").unwrap();
+    assert_near(attempts.latest().unwrap() as u64, 80, 4);
+    assert_near(charts[0].capacity.unwrap() as u64, 40, 2);
+    let view = load_view(&session, 0).unwrap();
+    let queue = busiest_machine(&view).queue.as_ref().unwrap();
+    // Only the attempts of the last 200 ms have yet to time out.
+    assert_near(queue.length - queue.abandoned, 16, 8);
+}

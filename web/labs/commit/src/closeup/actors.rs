@@ -45,8 +45,13 @@ pub(super) fn model(
             None if node.name.ends_with("oracle") => "clock",
             None => "router",
         };
+        let mut node = group_leader(bank, nodes, node).unwrap_or(node).clone();
+        if node.is_client {
+            // The heading already gives the outcome, and "client 1 failed" would read as a crash.
+            node.warning = None;
+        }
         Some(Actor {
-            node: group_leader(bank, nodes, node).unwrap_or(node).clone(),
+            node,
             pictogram,
             color: shard.map_or_else(|| "var(--text-secondary)".to_owned(), |index| hue(index + 1)),
             left: columns.x(column) * 100.0 / width,

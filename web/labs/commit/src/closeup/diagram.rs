@@ -8,12 +8,14 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_commit::sequence::{Delivery, RowKind, SequenceRow, SequenceView, sequence};
+use shardlab_lab_commit::sequence::{
+    Delivery, RowKind, SequenceRow, SequenceView, add_concurrent_debit, sequence,
+};
 use shardlab_layout::chord::transit_fraction;
 use shardlab_layout::figure::Figure;
 use shardlab_layout::point::{Rect, Size};
 use shardlab_ui::closeup::marks::highlights_part;
-use shardlab_ui::closeup::publish_message_labels;
+use shardlab_ui::closeup::{CloseupOptions, is_in_task, publish_message_labels};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::views::figure;
@@ -47,7 +49,11 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
     let container = NodeRef::<html::Div>::new();
     let measured = use_element_size(container);
     let size = Memo::new(move |_| layout_size(measured.get()));
-    let all_events = Memo::new(move |_| events(scene));
+    let uses_run_clock = is_in_task();
+    let all_events = Memo::new(move |_| {
+        let events = events(scene)?;
+        Some(if uses_run_clock { counted_from_start_of_run(player, events) } else { events })
+    });
     let events = Memo::new(move |_| all_events.get().map(without_pending_retries));
     publish_message_labels(scene.cluster, move || {
         let rows = all_events.get().into_iter().flat_map(|events| events.rows);
@@ -84,9 +90,14 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
         Columns::new(count, size.get().width).is_narrow()
     };
     let bands = move || {
-        let has_phases = shows_logs.get() && bank.read().as_ref()?.protocol == "two-phase";
-        let events = events.get().filter(|_| has_phases)?;
-        Some(figure::shapes(phases::bands(&events, &drawing.read(), size.get().width)))
+        let (events, width) = (events.get()?, size.get().width);
+        let protocol = bank.read().as_ref()?.protocol;
+        let marks = match protocol {
+            "two-phase" if shows_logs.get() => phases::bands(&events, &drawing.read(), width),
+            "percolator" => phases::primary_commit(&events, &drawing.read(), width),
+            _ => return None,
+        };
+        Some(figure::shapes(marks))
     };
     let spots = move || {
         let size = size.get();
@@ -165,6 +176,18 @@ fn layout_size(Size { width, height }: Size) -> Size {
     Size { width: width / zoom, height: height / zoom }
 }
 
+/// A task's slider and the learner's actions use the run's clock, so the diagram must agree with it.
+fn counted_from_start_of_run(player: Player, mut events: SequenceView) -> SequenceView {
+    let transfer_start = events.rows.first().and_then(|first| {
+        let event = player.read(|session| session.event(first.seq))?;
+        event.at.0.checked_sub(first.elapsed.0)
+    });
+    for row in &mut events.rows {
+        row.elapsed.0 += transfer_start.unwrap_or(0);
+    }
+    events
+}
+
 /// The rows and lifelines of the shown transfer, or bare lifelines before the first one.
 fn events(
     Scene { player, cluster, bank, transfer, details, nodes, shows_logs, .. }: Scene,
@@ -178,6 +201,14 @@ fn events(
     if saga::has_plan(&details.read()) && shows_logs.get() {
         saga::name_steps(&mut shown, &bank, &details.read());
         saga::name_log_writes(&mut shown);
+        // A followed client's saga stays in view when another one begins.
+        let is_following = CloseupOptions::parse(&player.text.read()).followed_client.is_some();
+        let newer = bank.transfers.first().filter(|newest| newest.name != transfer.name);
+        if let Some(newer) = newer.filter(|_| is_following) {
+            let amount = format!("${}", newer.description.split(' ').next().unwrap_or_default());
+            let other = player.read(|session| sequence(session, cluster, &newer.name))?;
+            player.read(|session| add_concurrent_debit(session, &mut shown, other, &amount));
+        }
     }
     if bank.protocol == "parallel" {
         super::parallel::name_intents(&mut shown);

@@ -63,8 +63,8 @@ fn takes_lock(row: &SequenceRow) -> bool {
 fn percolator_label(row: &SequenceRow) -> String {
     let name = match row.subject {
         Subject::TimestampRequest => "timestamp?",
-        Subject::StartTimestamp => "start",
-        Subject::CommitTimestamp => "commit",
+        // The oracle only tells the time. A reply named "commit" would look like an order.
+        Subject::StartTimestamp | Subject::CommitTimestamp => "now",
         Subject::Prepare => "PREWRITE",
         Subject::Prepared if takes_lock(row) => "data + lock",
         Subject::Prepared => "data, no lock",

@@ -17,12 +17,12 @@ use shardlab_ui::player::{Player, Target};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::transient_list::positional_list;
 
-use super::{Scene, clocks, dollars, percolator, saga, signed_dollars};
+use super::{Scene, audit, clocks, dollars, percolator, saga, signed_dollars};
 use crate::wording::AccountNames;
-use shardlab_lab_commit::closeup::evidence::{AuditProgress, audit_progress};
+use shardlab_lab_commit::closeup::evidence::{AuditProgress, AuditView};
 
 const NO_RECORD: &str = "no record";
-const MAX_SHARDS: usize = 4;
+pub(super) const MAX_SHARDS: usize = 4;
 /// The shards share these lines equally.
 const MAX_ACCOUNTS: usize = 6;
 /// All the money of a bank with a shared account is drawn as this many coins.
@@ -44,6 +44,7 @@ struct Card {
     omitted_accounts: usize,
     /// The shard's belief about the shared account, as a sentence.
     estimate: Option<String>,
+    /// Set only beside a chart of clocks. Otherwise the audit has a card of its own.
     audit: Option<AuditProgress>,
 }
 
@@ -62,6 +63,8 @@ struct AccountLine {
     coins: Option<i64>,
     /// If set, the three columns are drawn instead of the balance.
     percolator: Option<PercolatorColumns>,
+    /// The cells of those columns at which the latest audit has arrived.
+    audited: Option<percolator::Audited>,
     /// If set, the balance is drawn as the newer of two versions.
     overwrite: Option<Overwrite>,
 }
@@ -100,20 +103,11 @@ fn is_share(bank: &BankView, account: &AccountView) -> bool {
     bank.shared_account.is_some() && account.number == 1
 }
 
-pub(super) fn cards(Scene { player, cluster, bank, details, nodes, names, .. }: Scene) -> AnyView {
-    let audits = Memo::new(move |_| {
-        player.coarse_revision.track();
-        let is_shown = details.read().clocks.is_some() || highlights_part(player, "audit reads");
-        if is_shown {
-            player.read(|session| audit_progress(session, cluster))
-        } else {
-            BTreeMap::new()
-        }
-    });
+pub(super) fn cards(scene: Scene) -> AnyView {
+    let Scene { player, bank, details, nodes, names, .. } = scene;
     let cards = move || {
-        bank.get()
-            .map(|bank| model(&bank, &details.read(), &nodes.read(), &names.read(), &audits.read()))
-            .unwrap_or_default()
+        let Some(bank) = bank.get() else { return Vec::new() };
+        model(&bank, &details.read(), &nodes.read(), &names.read(), &scene.audit.read())
     };
     let more = move || {
         let omitted = bank.read().as_ref()?.shards.len().saturating_sub(MAX_SHARDS);
@@ -128,7 +122,7 @@ fn model(
     details: &BankDetails,
     nodes: &[Node],
     names: &AccountNames,
-    audits: &BTreeMap<String, AuditProgress>,
+    latest_audit: &AuditView,
 ) -> Vec<Card> {
     let empty_card = |replicas: &[BankNodeView]| {
         let name = replicas.first().map_or("", |replica| &replica.name);
@@ -152,21 +146,27 @@ fn model(
             accounts: Vec::new(),
             omitted_accounts: 0,
             estimate: None,
-            audit: replicas.iter().find_map(|replica| audits.get(&replica.name).copied()),
+            audit: audit::progress_on(latest_audit, replicas).filter(|_| details.clocks.is_some()),
         }
     };
     let coin_value = bank.shared_account.map(|_| (bank.initial_total / COINS_IN_BANK).max(1));
     let full_scale = full_scale(bank);
-    let line = |account: &AccountView, is_down: bool| AccountLine {
-        account: account.clone(),
-        is_down,
-        full_scale,
-        coins: coin_value.map(|value| (account.balance / value).clamp(-MAX_COINS, MAX_COINS)),
-        title: names.title(account.number) + if is_share(bank, account) { "'s share" } else { "" },
-        pending_change: details.pending_changes.get(&account.number).copied(),
-        percolator: details.percolator.get(&account.number).cloned(),
-        overwrite: overwrite(bank, details, account),
-    };
+    let line =
+        |account: &AccountView, is_down: bool, progress: Option<AuditProgress>| AccountLine {
+            account: account.clone(),
+            is_down,
+            full_scale,
+            coins: coin_value.map(|value| (account.balance / value).clamp(-MAX_COINS, MAX_COINS)),
+            title: names.title(account.number)
+                + if is_share(bank, account) { "'s share" } else { "" },
+            pending_change: details.pending_changes.get(&account.number).copied(),
+            percolator: details.percolator.get(&account.number).cloned(),
+            audited: details
+                .percolator
+                .get(&account.number)
+                .and_then(|columns| percolator::audited(columns, progress?, latest_audit.read_ts?)),
+            overwrite: overwrite(bank, details, account),
+        };
     let shards = (1..=MAX_SHARDS).zip(&bank.shards).map(|(number, shard)| {
         let mut shown = Vec::from_iter(&shard.accounts);
         // The transfer's own accounts are the last to be left out.
@@ -174,6 +174,7 @@ fn model(
         shown.truncate(MAX_ACCOUNTS / bank.shards.len().min(MAX_SHARDS));
         shown.sort_by_key(|account| account.number);
         let is_down = shard.nodes.iter().all(|node| !node.is_up);
+        let progress = audit::progress_on(latest_audit, &shard.nodes);
         let estimate = details.estimates.get(number - 1);
         Card {
             shard: Some(number),
@@ -181,7 +182,7 @@ fn model(
                 format!("believes that {} has {}", names.title(1), dollars(*balance))
             }),
             omitted_accounts: shard.accounts.len() - shown.len(),
-            accounts: shown.into_iter().map(|account| line(account, is_down)).collect(),
+            accounts: shown.into_iter().map(|account| line(account, is_down, progress)).collect(),
             ..empty_card(&shard.nodes)
         }
     });
@@ -214,16 +215,6 @@ fn overwrite(bank: &BankView, details: &BankDetails, account: &AccountView) -> O
     })
 }
 
-fn audit_tag(player: Player, progress: AuditProgress) -> AnyView {
-    let (class, text) = match progress {
-        AuditProgress::Asked => ("bank-read pending", "the audit has no answer yet".to_owned()),
-        AuditProgress::Uncertain => ("bank-read pending", "the audit is uncertain".to_owned()),
-        AuditProgress::Read(sum) => ("bank-read", format!("the audit read {}", dollars(sum))),
-    };
-    view! { <span class=class data-evidence=highlights_part(player, "audit reads")>{text}</span> }
-        .into_any()
-}
-
 fn card(player: Player, card: ReadSignal<Card>) -> AnyView {
     let is_highlighted = move || {
         card.read().shard.is_some_and(|shard| player.is_highlighted(&Target::Shard(shard as u64)))
@@ -244,7 +235,7 @@ fn card(player: Player, card: ReadSignal<Card>) -> AnyView {
                     data-evidence=move || highlights_part(player, &format!("estimate {}", card.read().name))>
                     {move || card.read().estimate.clone()}
                 </span>
-                {move || card.read().audit.map(|progress| audit_tag(player, progress))}
+                {move || card.read().audit.map(|progress| audit::tag(player, progress))}
             </div>
             {move || card.read().accounts.iter().map(|line| account(player, line)).collect_view()}
             <span class="closeup-label" hidden=move || card.read().omitted_accounts == 0>
@@ -259,7 +250,7 @@ fn account(player: Player, line: &AccountLine) -> AnyView {
     let number = line.account.number;
     let has_bar = line.coins.is_none() && line.percolator.is_none() && line.overwrite.is_none();
     let contents = match &line.percolator {
-        Some(columns) => percolator::columns(player, number, columns),
+        Some(columns) => percolator::columns(player, number, columns, line.audited),
         None => balance(player, line),
     };
     view! {

@@ -1,5 +1,5 @@
 //! Shades the two phases of two-phase commit behind the sequence diagram, and marks the commit
-//! point between them.
+//! point between them. Percolator has a commit point too, but it lies on the primary's shard.
 
 use shardlab_lab_commit::sequence::{RowKind, SequenceView, Subject};
 use shardlab_layout::figure::Figure;
@@ -31,16 +31,34 @@ pub(super) fn bands(sequence: &SequenceView, drawing: &Drawing, width: f64) -> F
     if let Some(y) = announcement {
         band(&mut figure, "phase 2", y - BAND_MARGIN, bottom, width);
     }
-    if let Some(y) = commit_point.filter(|y| *y > HEAD_HEIGHT) {
-        figure.line("commit-point", Point::new(CAPTION_X, y), Point::new(width, y));
-        figure.text(
-            "start strong halo good commit-caption",
-            CAPTION_X + 2.0,
-            y - 9.0,
-            "commit point",
-        );
+    if let Some(y) = commit_point {
+        commit_line(&mut figure, y, width);
     }
     figure
+}
+
+/// Marks the write record of Percolator's primary, which is the first shard to get a prewrite.
+pub(super) fn primary_commit(sequence: &SequenceView, drawing: &Drawing, width: f64) -> Figure {
+    let primary = sequence.rows.iter().find_map(|row| match row.kind {
+        RowKind::Message { to, .. } if row.subject == Subject::Prepare => Some(to),
+        _ => None,
+    });
+    let mut rows = sequence.rows.iter();
+    let commit = rows.position(|row| row.subject == Subject::Applied && Some(row.node) == primary);
+    let mut figure = Figure::default();
+    if let Some(&y) = commit.and_then(|index| drawing.row_ys.get(index)) {
+        commit_line(&mut figure, y, width);
+    }
+    figure
+}
+
+/// A commit point that has scrolled out of the diagram is left out.
+fn commit_line(figure: &mut Figure, y: f64, width: f64) {
+    if y <= HEAD_HEIGHT {
+        return;
+    }
+    figure.line("commit-point", Point::new(CAPTION_X, y), Point::new(width, y));
+    figure.text("start strong halo good commit-caption", CAPTION_X + 2.0, y - 9.0, "commit point");
 }
 
 /// A band that has scrolled out of the diagram is left out.

@@ -15,7 +15,8 @@ use shardlab_ui::views::display::short_name;
 use super::signed_dollars;
 use crate::wording::AccountNames;
 
-/// The steps with their progress; `None` unless the transfer has a plan.
+/// The steps with their progress on the shards, of which the coordinator may not have heard yet.
+/// `None` unless the transfer has a plan.
 pub(super) fn plan(player: Player, details: &BankDetails, names: &AccountNames) -> Option<AnyView> {
     let steps = Vec::from_iter(details.legs.iter().zip(1_usize..).filter_map(|(leg, number)| {
         let (class, status) = match leg.progress? {
@@ -35,7 +36,7 @@ pub(super) fn plan(player: Player, details: &BankDetails, names: &AccountNames) 
     (!steps.is_empty()).then(|| {
         view! {
             <div class="closeup-card bank-plan" data-evidence=highlights_part(player, "plan")>
-                <b>"Plan"</b>
+                <b>"Plan"<small>"what the shards have done"</small></b>
                 <ol class="bank-saga" aria-label="Steps of the saga">{steps}</ol>
             </div>
         }

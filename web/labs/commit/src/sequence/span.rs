@@ -2,7 +2,7 @@
 
 use shardlab_lab_commit::sequence::{LockChange, RowKind};
 
-/// A period during which a node holds locks or is down.
+/// A period during which a node holds locks, is down or is paused.
 pub(super) struct Span {
     pub(super) class: &'static str,
     pub(super) is_ended_by: fn(RowKind) -> bool,
@@ -31,6 +31,10 @@ pub(super) fn span_started_by(kind: RowKind) -> Option<Span> {
         RowKind::Crash => {
             Some(Span { class: "outage", is_ended_by: |kind| kind == RowKind::Restart })
         }
+        RowKind::Pause => Some(Span {
+            class: "outage frozen",
+            is_ended_by: |kind| matches!(kind, RowKind::Resume | RowKind::Crash),
+        }),
         _ => None,
     }
 }

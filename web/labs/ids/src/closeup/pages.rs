@@ -47,9 +47,12 @@ pub(super) fn index(model: &Model) -> Option<AnyView> {
     let cards = pages.iter().enumerate().map(|(index, page)| {
         let is_written = page.iter().any(|id| newest.contains(id));
         let entries = page.iter().map(|id| entry(model, id, newest.contains(id)));
+        let (pictogram, place) =
+            if is_written { ("memory", "needed in memory") } else { ("disk", "can stay on disk") };
         view! {
             <div class="id-page" class:written=is_written>
                 <b>{format!("page {}", index + 1)}</b>{entries.collect_view()}
+                <small data-pictogram=pictogram>{place}</small>
             </div>
         }
     });

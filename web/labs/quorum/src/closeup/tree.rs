@@ -7,7 +7,7 @@
 //! For example, if one of 64 leaves differs, the comparison looks at the root and at two children
 //! on each of the six levels below it. That makes 13 hashes instead of 64.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
 use leptos::prelude::*;
@@ -35,7 +35,30 @@ struct Comparison {
     differing: BTreeSet<u32>,
     /// The hashes at which the descent stops. Their descendants are never compared.
     equal: BTreeSet<u32>,
+    /// The two nodes' values of the hashes near the root, where there is room to write them.
+    values: BTreeMap<u32, [HashValue; 2]>,
     caption: String,
+}
+
+/// One node's value of a hash in its tree.
+#[derive(Clone, PartialEq)]
+struct HashValue {
+    node: String,
+    digest: u64,
+}
+
+fn top_values(pair: &MerkleDiffView) -> BTreeMap<u32, [HashValue; 2]> {
+    let value = |node: &str, digest: u64| HashValue { node: short_name(node).to_owned(), digest };
+    let values = pair
+        .top_hashes
+        .iter()
+        .map(|[own, other]| [value(&pair.node, *own), value(&pair.peer, *other)]);
+    (ROOT..).zip(values).collect()
+}
+
+/// The leading 16 bits of a hash, which are almost always enough to tell copies apart.
+fn abbreviate(digest: u64) -> String {
+    format!("{:04x}", digest >> 48)
 }
 
 impl Comparison {
@@ -51,7 +74,7 @@ impl Comparison {
             difference.differing_leaves.len(),
             differing.len() + equal.len(),
         );
-        Self { differing, equal, caption }
+        Self { differing, equal, values: top_values(difference), caption }
     }
 
     /// Forgets the results below the top `levels`, to show a search that is still descending.
@@ -61,7 +84,7 @@ impl Comparison {
         let open = (MERKLE_LEAVES..2 * MERKLE_LEAVES)
             .filter(|leaf| matches!(self.verdict(*leaf), "unknown" | "differing"));
         self.caption = match levels {
-            0 => format!("{MERKLE_LEAVES} leaves, one for each range of keys"),
+            0 => format!("Two trees of the same shape, each with {MERKLE_LEAVES} leaves"),
             _ => format!("{} of {MERKLE_LEAVES} key ranges may still differ", open.count()),
         };
     }
@@ -107,11 +130,12 @@ impl Comparison {
         if named_pairs.is_empty() {
             return Self::unavailable(format!("{subject} share no keys to compare."));
         }
+        let values = top_values(named_pairs[0]);
         if let Some(pair) = named_pairs.into_iter().find(|pair| !pair.differing_leaves.is_empty()) {
             return Self::of_difference(pair);
         }
         let caption = format!("{subject} have equal root hashes, so one comparison is enough.");
-        Self { differing: BTreeSet::new(), equal: BTreeSet::from([ROOT]), caption }
+        Self { differing: BTreeSet::new(), equal: BTreeSet::from([ROOT]), values, caption }
     }
 }
 
@@ -247,7 +271,35 @@ fn tree(comparison: &Comparison, keys: &[LeafKey]) -> AnyView {
                 <path data-hashes="keys" d=key_lines></path>
             </svg>
             {marks}
+            {value_labels(comparison)}
         </div>
+    }
+    .into_any()
+}
+
+/// Writes both nodes' values beside each compared hash near the root. Before the comparison begins,
+/// the root and its children have them instead, as an example of a parent.
+fn value_labels(comparison: &Comparison) -> Vec<AnyView> {
+    let has_begun = comparison.verdict(ROOT) != "unknown";
+    let is_labelled = |hash: u32| {
+        if has_begun {
+            matches!(comparison.verdict(hash), "differing" | "equal")
+        } else {
+            hash.ilog2() <= 1
+        }
+    };
+    let labelled = comparison.values.iter().filter(|(hash, _)| is_labelled(**hash));
+    labelled.map(|(hash, values)| value_label(*hash, comparison.verdict(*hash), values)).collect()
+}
+
+fn value_label(hash: u32, verdict: &'static str, values: &[HashValue; 2]) -> AnyView {
+    let Point { x, y } = position(hash);
+    let lines = Vec::from_iter(values.iter().map(|value| {
+        view! { <span>{value.node.clone()}" "<code>{abbreviate(value.digest)}</code></span> }
+    }));
+    view! {
+        <p class="board-merkle-values" class:left-child=hash.is_multiple_of(2) data-hashes=verdict data-level=hash.ilog2().to_string()
+            style:left=format!("{x:.2}%") style:top=format!("{y:.2}%")>{lines}</p>
     }
     .into_any()
 }
@@ -262,7 +314,6 @@ fn mark(hash: u32, verdict: &'static str) -> AnyView {
     .into_any()
 }
 
-/// Shows the leading 16 bits of each hash, which are almost always enough to tell copies apart.
 fn key_card(key: &LeafKey, verdict: &'static str) -> AnyView {
     let copies = Vec::from_iter(key.copies.iter().map(|copy| {
         let hue = copy.hue.clone().unwrap_or_else(|| "var(--text-secondary)".to_owned());
@@ -270,7 +321,7 @@ fn key_card(key: &LeafKey, verdict: &'static str) -> AnyView {
             <p style=("--hue", hue)>
                 <span>{copy.node.clone()}</span>
                 <b>{copy.value.clone()}</b>
-                <code>{format!("{:04x}", copy.digest >> 48)}</code>
+                <code>{abbreviate(copy.digest)}</code>
             </p>
         }
         .into_any()
@@ -288,6 +339,7 @@ mod tests {
             node: "n1".into(),
             peer: peer.into(),
             differing_leaves,
+            top_hashes: Vec::new(),
         };
         let trees = TreeComparisons {
             nodes: ["n1", "n2", "n3"].map(String::from).into(),

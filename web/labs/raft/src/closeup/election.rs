@@ -60,8 +60,8 @@ fn vote_cell(row: Row<'_>, group: &[ReplicaView]) -> Tile {
             };
             seats(row, group, has_voted).caption(format!("{} votes", vote_tally(replica)))
         }
-        (ReplicaState::Leader, _) => match row.winning_tally(group) {
-            Some(tally) => seats(row, group, |voter| row.has_vote_of(voter)).caption(tally),
+        (ReplicaState::Leader, _) => match row.winning_tally() {
+            Some(tally) => seats(row, group, |voter| row.has_vote_of(voter.id)).caption(tally),
             None => Tile::new("election ballot", "elected"),
         },
         (_, Some(candidate)) => {

@@ -15,7 +15,7 @@ use shardlab_ui::views::display::short_name;
 
 use super::key_line::{MIN_REQUESTS, share_of_requests};
 use super::shard_color;
-use super::style::{Cards, MapStyle, Style};
+use super::style::{Cards, MapStyle, Style, Vocabulary};
 
 /// More machines than this would be too narrow to read, so their groups are drawn instead.
 const MAX_MACHINES: usize = 7;
@@ -111,7 +111,9 @@ fn log(player: Player, entries: &[LogEntryView]) -> Option<AnyView> {
 
 /// A group's machines, its share of the load and its shards.
 fn card(player: Player, group: &GroupCard, store: &StoreCloseup, style: Style) -> AnyView {
-    let machines = group.machines.iter().map(|node| node_chip(player, node));
+    // Vitess knows a group only as a shard, so machine names would be a second set of names.
+    let named_machines = group.machines.iter().filter(|_| style.words != Vocabulary::Vitess);
+    let machines = named_machines.map(|node| node_chip(player, node));
     let title =
         style.words.is_product().then(|| view! { <b>{style.words.group(&group.label, store)}</b> });
     // Groups on the same machines differ only in the number that ends their labels.
@@ -195,7 +197,7 @@ fn shard(
     let rows = copy
         .rows
         .iter()
-        .map(|row| key_row(player, row, group, changed_keys.contains(&row.key.as_str()), style));
+        .map(|row| key_row(player, row, group, changed_keys.contains(&row.key.as_str())));
     // The count of a sample would understate the backlog.
     let backlog = (!changed_keys.is_empty() && copy.omitted_keys == 0)
         .then(|| format!("{} to resend", changed_keys.len()));
@@ -211,21 +213,31 @@ fn shard(
                 {rows.collect_view()}
                 {omitted.map(|text| view! { <li class="closeup-label">{text}</li> })}
             </ul>
+            {copy.recorded_requests.as_deref().map(recorded_requests)}
         </div>
     }
     .into_any()
 }
 
+/// The requests that this copy would recognize if a client retried them.
+fn recorded_requests(requests: &[String]) -> AnyView {
+    let is_empty = requests.is_empty();
+    let text = if is_empty { "nothing".to_owned() } else { requests.join(", ") };
+    view! {
+        <p class="kv-record" class:kv-no-record=is_empty><small>"Already applied"</small><code>{text}</code></p>
+    }
+    .into_any()
+}
+
 /// A key with its value. A note about a migration or a loss takes precedence over its old values.
-fn key_row(player: Player, row: &KeyRow, group: &str, is_changed: bool, style: Style) -> AnyView {
+fn key_row(player: Player, row: &KeyRow, group: &str, is_changed: bool) -> AnyView {
     let (state, note) = match row.state {
         KeyState::Current if is_changed => ("changed", Some("changed")),
         KeyState::Current => ("current", None),
         KeyState::Missing => ("missing", Some("not yet")),
         KeyState::Outdated => ("outdated", Some("old")),
-        KeyState::Lost if style.has_losses => ("lost", Some("(newer write lost)")),
-        KeyState::Lost if row.is_stored => ("current", None),
-        KeyState::Lost => ("missing", None),
+        KeyState::Lost if row.is_stored => ("lost", Some("(newer write lost)")),
+        KeyState::Lost => ("lost", Some("lost")),
     };
     let mark = player.is_highlighted(&Target::Row(row.key.clone()))
         || highlights_part(player, &format!("{} on {group}", row.key))

@@ -2,8 +2,9 @@
 //!
 //! The controller assigns a shard to its new owner when a migration begins, but the source keeps
 //! the shard until the cut-over. Drawing the maps literally would therefore call a client stale
-//! while its requests still succeed. Instead, the controller's entry names the source with the note
-//! "moving to", and a cached entry is struck out only once it leads to the wrong group.
+//! while its requests still succeed. Instead, the controller's entry has the note "moving from", and
+//! a cached entry is struck out only once it leads to the wrong group. The products change their
+//! maps at the cut-over, so there the entry names the source, with the note "moving to".
 
 use leptos::prelude::*;
 use shardlab_lab_shards::closeup::{
@@ -15,7 +16,7 @@ use shardlab_ui::player::{Player, Target};
 use shardlab_ui::views::display::short_name;
 
 use super::shard_color;
-use super::style::{MapStyle, Style};
+use super::style::{MapStyle, Style, Vocabulary};
 
 pub(super) fn row(player: Player, store: &StoreCloseup, style: Style) -> AnyView {
     let clients = store.clients.iter().map(|client| client_card(player, client, store, style));
@@ -34,11 +35,22 @@ fn controller_card(player: Player, store: &StoreCloseup, style: Style) -> Option
         }
     };
     let nodes = store.controllers.iter().map(|node| node_chip(player, node));
+    let pending_move = store.pending_move.as_ref().map(|pending| {
+        let text = format!("move shard {} to {}", pending.shard, pending.to);
+        view! {
+            <div class="kv-request" data-evidence=highlights_part(player, "request operator")>
+                <code style=("--hue", shard_color(pending.shard))>{text}</code>
+                " "<span data-tone="waiting">"not committed"</span>
+            </div>
+        }
+        .into_any()
+    });
     let card = view! {
         <div class="kv-actor">
             <div class="kv-figure" data-pictogram="map" data-evidence=highlights_part(player, "controller")>
                 <b>{style.words.controller()}</b><div>{nodes.collect_view()}</div>
             </div>
+            {pending_move}
             {map}
         </div>
     };
@@ -73,8 +85,13 @@ fn history(player: Player, store: &StoreCloseup, style: Style) -> AnyView {
         .into_any()
     };
     let versions = store.map_history.iter().enumerate().map(version).collect_view();
-    view! { <ol class="closeup-card kv-history" aria-label="Versions of the shard map">{versions}</ol> }
-        .into_any()
+    view! {
+        <ol class="closeup-card kv-history" aria-label="Versions of the shard map">
+            <li class="closeup-label" aria-hidden="true"><span>"Shard map"</span><span>"Machines on this version"</span></li>
+            {versions}
+        </ol>
+    }
+    .into_any()
 }
 
 /// A person or a router, with its cached map and its latest request in a speech bubble.
@@ -86,9 +103,13 @@ fn client_card(player: Player, client: &ClientCard, store: &StoreCloseup, style:
         .filter(|_| style.maps != MapStyle::Hidden)
         .map(|map| shard_map(player, store, map, "Cached map", &format!("map {name}"), style));
     let pictogram = if style.words.is_product() { "router" } else { "person" };
+    let label = match style.maps {
+        MapStyle::Hidden => view! { <b>{client_title(name, store, style)}</b> }.into_any(),
+        _ => node_chip(player, &client.node),
+    };
     view! {
         <div class="kv-actor">
-            <div class="kv-figure" data-pictogram=pictogram><div>{node_chip(player, &client.node)}</div></div>
+            <div class="kv-figure" data-pictogram=pictogram><div>{label}</div></div>
             {map}
             <div class="kv-request" data-evidence=highlights_part(player, &format!("request {name}"))>
                 {client.request.as_ref().map(request)}
@@ -96,6 +117,16 @@ fn client_card(player: Player, client: &ClientCard, store: &StoreCloseup, style:
         </div>
     }
     .into_any()
+}
+
+/// A client's name as a story tells it. A workload numbers its clients, even if it has only one.
+fn client_title(name: &str, store: &StoreCloseup, style: Style) -> String {
+    if style.words == Vocabulary::Vitess {
+        return "VTGate".to_owned();
+    }
+    let stem = name.trim_end_matches(|letter: char| letter.is_ascii_digit());
+    let namesakes = store.clients.iter().filter(|other| short_name(&other.node).starts_with(stem));
+    if namesakes.count() == 1 { stem } else { name }.to_owned()
 }
 
 /// The group that still has the shard although the controller has assigned it to another.
@@ -129,9 +160,14 @@ fn shard_map(
     let entry = |entry: &MapEntry| {
         let mark = player.is_highlighted(&Target::Shard(entry.shard.into()));
         let source = source_before_cut_over(store, entry.shard).filter(|_| !entry.is_stale);
-        let owner = style.words.group(source.unwrap_or(&entry.owner), store);
-        let moving =
-            source.map(|_| format!("moving to {}", style.words.group(&entry.owner, store)));
+        let assigned = style.words.group(&entry.owner, store);
+        let (owner, moving) = match source {
+            Some(source) if style.words.is_product() => {
+                (style.words.group(source, store), Some(format!("moving to {assigned}")))
+            }
+            Some(source) => (assigned, Some(format!("moving from {source}"))),
+            None => (assigned, None),
+        };
         let is_stale = is_misleading(entry);
         view! {
             <li class:kv-stale=is_stale data-evidence=mark

@@ -95,7 +95,11 @@ impl Flight {
             _ => anchor(endpoint, store, style),
         };
         let route = Route { from: place(message.from), to: place(message.to) };
-        let progress = transit_fraction(message.sent_at.0, message.due.0, now_micros);
+        let progress = if message.is_lost {
+            0.5
+        } else {
+            transit_fraction(message.sent_at.0, message.due.0, now_micros)
+        };
         Self { message: message.clone(), route, position: route.at(progress) }
     }
 }
@@ -115,10 +119,38 @@ fn chips(player: Player, store: Memo<StoreCloseup>, style: Style, is_lane: bool)
     )
 }
 
+/// A line from each client to each group that its cached map names. The lines stand in for hidden
+/// maps, and swing to a shard's new owner when the client learns of a move.
+fn cached_routes(player: Player, store: &StoreCloseup, style: Style) -> AnyView {
+    let mut lines = Vec::new();
+    for (client_index, client) in store.clients.iter().enumerate() {
+        let from = anchor(Endpoint::Client(client_index), store, style);
+        for entry in client.map.iter().flat_map(|map| &map.entries) {
+            let Some(owner) = store.groups.iter().position(|group| group.label == entry.owner)
+            else {
+                continue;
+            };
+            let path = Route { from, to: anchor(Endpoint::Group(owner), store, style) }.path();
+            let color = shard_color(entry.shard);
+            lines.push(view! { <path d=path style=("--hue", color)></path> }.into_any());
+        }
+    }
+    let is_highlighted = highlights_part(player, "routes");
+    view! {
+        <div class="kv-routes" class:kv-emphasized=is_highlighted>
+            <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">{lines}</svg>
+        </div>
+    }
+    .into_any()
+}
+
 /// The gap between the rows, with its messages.
 pub(super) fn band(player: Player, store: Memo<StoreCloseup>, style: Style) -> AnyView {
     let chips = chips(player, store, style, /* is_lane */ false);
-    view! { <div class="kv-network">{chips}</div> }.into_any()
+    let routes = move || {
+        (style.maps == MapStyle::Hidden).then(|| cached_routes(player, &store.read(), style))
+    };
+    view! { <div class="kv-network">{routes}{chips}</div> }.into_any()
 }
 
 /// The space between two groups, with their messages and a broad arrow while a shard moves.
@@ -139,11 +171,13 @@ pub(super) fn lane(player: Player, store: Memo<StoreCloseup>, style: Style) -> A
 /// A message's route and its label, which a task lets the learner select and drop.
 fn chip(player: Player, Flight { message, route, position }: Flight) -> AnyView {
     let color = match message.shard {
+        _ if message.is_lost => "var(--fault)".to_owned(),
         _ if message.class == MessageClass::Reject => "var(--waiting)".to_owned(),
         Some(shard) => shard_color(shard),
         None => "var(--line-strong)".to_owned(),
     };
-    let send_seq = message.send_seq;
+    let (send_seq, is_lost) = (message.send_seq, message.is_lost);
+    let text = if is_lost { format!("✕ lost: {}", message.text) } else { message.text };
     // A route meets a card at a right angle, so the edge decides the direction of the arrowhead.
     let direction = match route.to {
         Point { y, .. } if y < BEND_Y => "up",
@@ -152,7 +186,7 @@ fn chip(player: Player, Flight { message, route, position }: Flight) -> AnyView 
         _ => "left",
     };
     view! {
-        <div style=("--hue", color)>
+        <div class:kv-lost=is_lost style=("--hue", color)>
             <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
                 <path d=route.path()></path>
             </svg>
@@ -161,7 +195,7 @@ fn chip(player: Player, Flight { message, route, position }: Flight) -> AnyView 
             <button type="button" class="closeup-chip" data-evidence=highlights_part(player, "messages")
                 style=("--x", format!("{:.2}%", position.x)) style=("--y", format!("{:.2}%", position.y))
                 on:click=move |_| player.toggle_selection(SelectedItem::Message(send_seq), false)>
-                {message.text}
+                {text}
             </button>
         </div>
     }

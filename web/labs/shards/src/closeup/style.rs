@@ -48,9 +48,10 @@ impl Vocabulary {
 
     /// The name of the group with this label.
     pub(super) fn group(self, label: &str, store: &StoreCloseup) -> String {
-        let mut lettered = store.groups.iter().zip('A'..='Z');
-        match lettered.find(|(group, _)| group.label == label) {
-            Some((_, letter)) if self.is_product() => format!("Shard {letter}"),
+        let index = store.groups.iter().position(|group| group.label == label);
+        match (self, index) {
+            (Self::MongoDb, Some(index)) => format!("Shard {}", char::from(b'A' + index as u8)),
+            (Self::Vitess, Some(index)) => format!("Shard {index}"),
             _ => label.to_owned(),
         }
     }
@@ -83,12 +84,10 @@ pub(super) struct Style {
     pub has_move_steps: bool,
     /// A group that is behind the controller shows the version of its map.
     pub has_lag: bool,
-    /// Only the course may hide losses, so that a link cannot pass off a faulty run as a clean one.
-    pub has_losses: bool,
 }
 
 impl Style {
-    pub(super) fn new(options: &CloseupOptions<'_>, is_in_course: bool) -> Self {
+    pub(super) fn new(options: &CloseupOptions<'_>) -> Self {
         let words = match options.shard_name {
             _ if options.gateway_name == Some("VTGate") => Vocabulary::Vitess,
             Some("Chunk") => Vocabulary::MongoDb,
@@ -106,8 +105,7 @@ impl Style {
         };
         let cards = if options.shows("copies") { Cards::Machines } else { Cards::Groups };
         let (has_move_steps, has_lag) = (!options.hides("move-steps"), !options.hides("lag"));
-        let has_losses = !(is_in_course && options.hides("losses"));
-        Self { words, maps, cards, has_move_steps, has_lag, has_losses }
+        Self { words, maps, cards, has_move_steps, has_lag }
     }
 }
 
@@ -144,14 +142,21 @@ pub(super) fn without_values(text: &str) -> String {
     Vec::from_iter(keys).join(", ")
 }
 
+/// Shortens `put ann fox` to `put ann`. A key may contain spaces, so the value is the last word.
+pub(super) fn request_without_value(text: &str) -> String {
+    match text.rsplit_once(' ') {
+        Some((start, _)) if start.starts_with("put ") => start.to_owned(),
+        _ => text.to_owned(),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn only_the_course_hides_losses() {
-        let options = CloseupOptions::parse("# closeup: hide losses");
-        assert!(Style::new(&options, /* is_in_course */ false).has_losses);
-        assert!(!Style::new(&options, /* is_in_course */ true).has_losses);
+    fn only_a_put_loses_its_last_word() {
+        assert_eq!(request_without_value("put 47 Dan cat"), "put 47 Dan");
+        assert_eq!(request_without_value("get 47 Dan"), "get 47 Dan");
     }
 }

@@ -14,7 +14,7 @@ use crate::labels;
 
 pub(super) fn footer(player: Player, store: &StoreCloseup, style: Style) -> AnyView {
     let migration = store.migration.as_ref().filter(|_| style.has_move_steps);
-    let violation = violations(store, style.has_losses).map(|text| {
+    let violation = violations(store).map(|text| {
         view! { <p class="kv-violation" data-evidence=highlights_part(player, "lost")>{text}</p> }
     });
     view! {
@@ -65,11 +65,11 @@ fn move_steps(player: Player, migration: &MoveView) -> AnyView {
 
 /// Reports lost writes and stale reads. The writes are named only if the sample has all that were
 /// ever lost, since a partial list would understate the harm.
-fn violations(store: &StoreCloseup, has_losses: bool) -> Option<String> {
+fn violations(store: &StoreCloseup) -> Option<String> {
     let mut sentences = Vec::new();
-    if has_losses && store.lost_writes.len() as u64 != store.peak_lost_keys {
+    if store.lost_writes.len() as u64 != store.peak_lost_keys {
         sentences.push(labels::lost_writes(store.peak_lost_keys));
-    } else if has_losses && !store.lost_writes.is_empty() {
+    } else if !store.lost_writes.is_empty() {
         sentences.push(format!("Acknowledged, then lost: {}.", store.lost_writes.join(", ")));
     }
     if store.stale_reads > 0 {
@@ -97,11 +97,8 @@ mod tests {
 
     #[test]
     fn loss_stays_visible_after_the_key_is_written_again() {
-        assert_eq!(violations(&StoreCloseup::default(), /* has_losses */ true), None);
+        assert_eq!(violations(&StoreCloseup::default()), None);
         let store = StoreCloseup { peak_lost_keys: 2, ..StoreCloseup::default() };
-        assert_eq!(
-            violations(&store, /* has_losses */ true).unwrap(),
-            "The store lost at least 2 acknowledged writes."
-        );
+        assert_eq!(violations(&store).unwrap(), "The store lost at least 2 acknowledged writes.");
     }
 }

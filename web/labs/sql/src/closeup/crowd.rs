@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::{CloseupView, ShardTraffic, closeup_view, person_color};
+use shardlab_lab_sql::inspect::journal::Journal;
 use shardlab_layout::unit;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::CloseupOptions;
@@ -33,6 +34,16 @@ pub(super) struct Visitor {
     asked_shards: BTreeSet<usize>,
     /// `None` while the statement is running.
     latency_micros: Option<i64>,
+    /// The start of the statement; `None` if the run is too long for a journal.
+    started_at: Option<u64>,
+}
+
+impl Visitor {
+    /// Whether the visitor had its answer before `moment`.
+    fn has_left_by(&self, moment: u64) -> bool {
+        let period = self.started_at.zip(self.latency_micros);
+        period.is_some_and(|(start, latency)| start + latency.unsigned_abs() < moment)
+    }
 }
 
 /// The members that have begun a statement. Empty while the picture follows somebody else.
@@ -41,6 +52,9 @@ pub(super) fn watch(
     cluster: usize,
     followed: Memo<CloseupView>,
 ) -> Memo<Vec<Visitor>> {
+    let journal = player.watch_whole_run(move |session| {
+        if members(&player.text.read()).is_empty() { None } else { Journal::of(session, cluster) }
+    });
     Memo::new(move |_| {
         unsubscribe_on_cleanup();
         let members = members(&player.text.read());
@@ -49,11 +63,17 @@ pub(super) fn watch(
             return Vec::new();
         }
         player.track_sampled();
+        let journal = journal.read();
         player.read(|session| {
+            let now = session.now().0;
             let visitors = members.iter().filter_map(|client| {
                 let latency = session.metric("query-time", Some(client.as_str()));
                 let model = closeup_view(session, cluster, Some(client.as_str()))?;
-                visitor(&model, latency.map(|latency| latency.millionths))
+                let mut statements = journal.iter().flat_map(|journal| &journal.statements);
+                let current =
+                    statements.rfind(|own| own.client == *client && own.started_at <= now);
+                let started_at = current.map(|statement| statement.started_at);
+                visitor(&model, latency.map(|latency| latency.millionths), started_at)
             });
             visitors.collect::<Vec<_>>()
         })
@@ -65,7 +85,11 @@ fn members(scenario: &str) -> Vec<String> {
     crowd.into_iter().take(MAX_VISITORS).map(str::to_owned).collect()
 }
 
-fn visitor(model: &CloseupView, last_latency_micros: Option<i64>) -> Option<Visitor> {
+fn visitor(
+    model: &CloseupView,
+    last_latency_micros: Option<i64>,
+    started_at: Option<u64>,
+) -> Option<Visitor> {
     let statement = model.statement.as_ref()?;
     let subject = statement.text.split('\'').nth(1).unwrap_or(&statement.text);
     Some(Visitor {
@@ -74,6 +98,7 @@ fn visitor(model: &CloseupView, last_latency_micros: Option<i64>) -> Option<Visi
         color: model.name_colors.get(subject).copied(),
         asked_shards: statement.asked_shards.clone(),
         latency_micros: last_latency_micros.filter(|_| statement.answer.is_some()),
+        started_at,
     })
 }
 
@@ -98,9 +123,13 @@ pub(super) fn merge(model: &mut CloseupView, visitors: &[Visitor]) {
     }
 }
 
-/// The visitors that have asked `shard`, side by side; `None` if there are none.
+/// The visitors that have asked `shard`, side by side; `None` if there are none. A visitor that left
+/// before the latest one came has delayed nobody, and is omitted.
 pub(super) fn queue(visitors: &[Visitor], shard: usize) -> Option<AnyView> {
-    let callers = visitors.iter().filter(|visitor| visitor.asked_shards.contains(&shard));
+    let latest_start = visitors.iter().filter_map(|visitor| visitor.started_at).max().unwrap_or(0);
+    let callers = visitors.iter().filter(|visitor| {
+        visitor.asked_shards.contains(&shard) && !visitor.has_left_by(latest_start)
+    });
     let figure = |visitor: &Visitor| {
         view! { <span data-pictogram="person" style=("--hue", hue(person_color(&visitor.name)))>{visitor.name.clone()}</span> }.into_any()
     };
@@ -112,7 +141,8 @@ pub(super) fn queue(visitors: &[Visitor], shard: usize) -> Option<AnyView> {
 pub(super) fn card(closeup: Closeup, visitors: &[Visitor]) -> AnyView {
     let latencies = visitors.iter().filter_map(|visitor| visitor.latency_micros);
     let full_bar_micros = latencies.fold(FULL_BAR_MICROS, i64::max);
-    let lines: Vec<_> = visitors.iter().map(|visitor| line(visitor, full_bar_micros)).collect();
+    let lines: Vec<_> =
+        visitors.iter().map(|visitor| line(closeup.player, visitor, full_bar_micros)).collect();
     view! {
         <div class="rows-crowd" role="group" aria-label="Visitors" data-evidence=closeup.highlights("crowd")>
             {lines}
@@ -121,13 +151,21 @@ pub(super) fn card(closeup: Closeup, visitors: &[Visitor]) -> AnyView {
     .into_any()
 }
 
-fn line(visitor: &Visitor, full_bar_micros: i64) -> AnyView {
+/// The bar grows while the visitor waits.
+fn line(player: Player, visitor: &Visitor, full_bar_micros: i64) -> AnyView {
     let latency = visitor.latency_micros.map(|micros| micros as f64);
-    let share = latency.unwrap_or(0.0) / full_bar_micros as f64;
+    let started_at = visitor.started_at;
+    let share = move || {
+        unsubscribe_on_cleanup();
+        let waited = latency.unwrap_or_else(|| {
+            started_at.map_or(0, |start| player.render_time().saturating_sub(start)) as f64
+        });
+        format!("{:.3}", (waited / full_bar_micros as f64).min(1.0))
+    };
     view! {
         <div class="rows-visitor" data-pictogram="person"
             style=("--pictogram-color", hue(person_color(&visitor.name)))
-            style=("--hue", hue(visitor.color)) style=("--share", format!("{share:.3}"))>
+            style=("--hue", hue(visitor.color)) style=("--share", share)>
             <span>{visitor.name.clone()}" "<b>{visitor.subject.clone()}"?"</b></span>
             <span>{latency.map_or_else(|| "waiting…".to_owned(), unit::time)}</span>
             <i></i>

@@ -10,12 +10,15 @@
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::SETUP_CLIENT;
-use shardlab_lab_sql::inspect::journal::{ExchangeKind, Journal, ScriptedStatement};
+use shardlab_lab_sql::inspect::journal::{Journal, ScriptedStatement};
 use shardlab_layout::unit;
+use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::positional_list;
+
+use super::waits::reads_of;
 
 const MAX_QUERIES: usize = 16;
 /// A reply is late if its round trip takes longer than this.
@@ -37,11 +40,8 @@ impl Query {
     /// `None` if the statement never ends.
     fn of(journal: &Journal, statement: &ScriptedStatement) -> Option<Self> {
         let ended_at = statement.ended_at?;
-        let own_reads = journal.exchanges_of(ExchangeKind::Read).filter(|read| {
-            read.client == statement.client
-                && (statement.started_at..ended_at).contains(&read.sent_at)
-        });
-        let round_trips = own_reads.map(|read| read.answered_at.unwrap_or(ended_at) - read.sent_at);
+        let round_trips = reads_of(journal, statement)
+            .map(|read| read.answered_at.unwrap_or(ended_at) - read.sent_at);
         Some(Self { ended_at, round_trips: round_trips.collect(), has_ended: false })
     }
 
@@ -95,26 +95,39 @@ fn timing(player: Player, journal: Memo<Option<Journal>>) -> AnyView {
     .into_any()
 }
 
-/// The share of late replies above the marks, and that of late queries above the bars.
+/// The share of late replies above the marks, and that of late queries above the bars. They appear
+/// only after the last query, because the shares of the first few are mostly chance.
 fn totals(player: Player, queries: &[Query]) -> Vec<AnyView> {
-    let ended = || queries.iter().filter(|query| query.has_ended);
-    let replies: Vec<_> = ended().flat_map(|query| &query.round_trips).copied().collect();
-    let waits: Vec<_> = ended().map(Query::slowest).collect();
+    let is_complete = queries.iter().all(|query| query.has_ended);
+    let counted = if is_complete { queries } else { &queries[..0] };
+    let replies: Vec<_> = counted.iter().flat_map(|query| &query.round_trips).copied().collect();
+    let waits: Vec<_> = counted.iter().map(Query::slowest).collect();
     vec![total(player, "replies", "database", &replies), total(player, "queries", "person", &waits)]
 }
 
+/// Without any `times`, this is only the title of a column.
 fn total(player: Player, part: &str, pictogram: &'static str, times: &[u64]) -> AnyView {
     let late_count = times.iter().filter(|time| **time > LATE_MICROS).count();
-    let percent = (100.0 * late_count as f64 / times.len().max(1) as f64).round();
-    let share = format!("{percent}% late");
-    let limit = unit::time(LATE_MICROS as f64);
-    let counts = format!("{late_count} of {} {part} took over {limit}", times.len());
+    let (title, detail) = if times.is_empty() {
+        (capitalize(part), format!("late after {}", unit::time(LATE_MICROS as f64)))
+    } else {
+        let count = unit::with_commas(times.len() as u64);
+        let share = percentage(late_count, times.len());
+        (format!("{share} late"), format!("{late_count} of {count} {part}"))
+    };
     view! {
         <p data-pictogram=pictogram data-evidence=highlights_part(player, part)>
-            <b>{share}</b><span>{counts}</span>
+            <b>{title}</b><span>{detail}</span>
         </p>
     }
     .into_any()
+}
+
+/// A small share keeps one decimal, because rounding 0.5 % to 1 % would double it.
+fn percentage(count: usize, total: usize) -> String {
+    let percent = 100.0 * count as f64 / total as f64;
+    let rounded = if percent < 10.0 { (percent * 10.0).round() / 10.0 } else { percent.round() };
+    format!("{rounded}%")
 }
 
 fn line(query: &Query) -> AnyView {
@@ -134,4 +147,16 @@ fn line(query: &Query) -> AnyView {
         </div>
     }
     .into_any()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_small_shares_keep_a_decimal() {
+        assert_eq!(percentage(1, 200), "0.5%");
+        assert_eq!(percentage(16, 1_600), "1%");
+        assert_eq!(percentage(10, 16), "63%");
+    }
 }

@@ -12,10 +12,10 @@ use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::transient_list::positional_list;
 
 use super::grid::{grid, grids, hue};
-use super::{Closeup, nodes, roles};
+use super::{Closeup, nodes, roles, waits};
 
 /// The gateway, with its reasons for asking the shards that it has.
-pub(super) fn card(closeup: Closeup) -> AnyView {
+pub(super) fn card(closeup: Closeup, cluster: usize) -> AnyView {
     let Closeup { player, model, .. } = closeup;
     let title = move || roles::gateway_title(&player.text.read()).to_owned();
     let routes = closeup.select(move |model| {
@@ -27,7 +27,8 @@ pub(super) fn card(closeup: Closeup) -> AnyView {
         statement.map(|statement| statement.routes.clone()).unwrap_or_default()
     });
     let routes = move || routes.get().into_iter().map(|step| route(closeup, step)).collect_view();
-    let tally = closeup.select(tally);
+    // The shard map needs the whole width of the card.
+    let tally = closeup.select(move |model| tally(model).filter(|_| !closeup.highlights("map")));
     let tally = move || {
         tally.get().map(|Tally { label, figure }| view! { <span class="closeup-label">{label}</span><b>{figure}</b> })
     };
@@ -39,17 +40,23 @@ pub(super) fn card(closeup: Closeup) -> AnyView {
                 {nodes::buttons(player, move || model.read().gateways.clone())}
             </div>
             <div class="rows-routes">{routes}</div>
+            {waits::chart(closeup, cluster)}
             <div class="rows-tally" data-evidence=move || closeup.highlights("tally")>{tally}</div>
         </div>
     }
     .into_any()
 }
 
-/// The keys that each shard holds of its first table.
+/// The keys that each shard holds of its first table. An entry that has routed the statement takes
+/// the color of that decision.
 fn shard_map(model: &CloseupView) -> Vec<Route> {
+    let color_of = |shard: usize| {
+        let routes = &model.statement.as_ref()?.routes;
+        routes.iter().find(|route| route.shard == Some(shard))?.color
+    };
     let entries = model.shards.iter().filter_map(|shard| {
         let reason = shard.tables.as_ref()?.first()?.caption.clone();
-        Some(Route { reason, shard: Some(shard.id), color: None })
+        Some(Route { reason, shard: Some(shard.id), color: color_of(shard.id) })
     });
     entries.collect()
 }

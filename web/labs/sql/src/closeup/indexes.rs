@@ -8,9 +8,11 @@ use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid};
 
 const LOCAL_CAPTION: &str = "local index";
 const GLOBAL_CAPTION: &str = "global index";
+/// Replaces `LOCAL_CAPTION` in a database of one shard, where "local" would mean nothing.
+const UNSHARDED_CAPTION: &str = "index";
 
 pub(super) fn is_index(grid: &Grid) -> bool {
-    grid.caption == LOCAL_CAPTION || grid.caption == GLOBAL_CAPTION
+    [LOCAL_CAPTION, GLOBAL_CAPTION, UNSHARDED_CAPTION].contains(&grid.caption.as_str())
 }
 
 /// Whether each entry's key is followed by its row's `id`, which is then drawn after an arrow.
@@ -33,6 +35,12 @@ pub(super) fn caption(grid: &Grid) -> String {
 /// To fetch a row, the gateway sends its entry to the row's shard, as if for a join. That is a detail
 /// of the planner, so a statement that is no join gets no trays while a global index exists.
 pub(super) fn arrange(model: &mut CloseupView) {
+    if let [database] = &mut model.shards[..] {
+        let grids = database.tables.iter_mut().flatten();
+        for index in grids.filter(|grid| grid.caption == LOCAL_CAPTION) {
+            UNSHARDED_CAPTION.clone_into(&mut index.caption);
+        }
+    }
     let grids = model.shards.iter_mut().flat_map(|shard| shard.tables.iter_mut().flatten());
     let mut has_global_index = false;
     for index in grids.filter(|grid| grid.caption == GLOBAL_CAPTION) {

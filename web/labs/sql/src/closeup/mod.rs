@@ -21,6 +21,8 @@ mod shard;
 mod shuffle;
 mod size;
 mod sketch;
+mod splits;
+mod waits;
 
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, closeup_view, person_color};
@@ -125,7 +127,7 @@ fn rows_picture(player: Player, cluster: usize) -> AnyView {
             style=("--statement-length", move || size.read().statement_length.to_string())>
             <div class="rows-heading">{statement(closeup)}{omissions(closeup)}</div>
             <div class="rows-shards">{shards}{shuffle::arcs(closeup)}</div>
-            {gateway::card(closeup)}
+            {gateway::card(closeup, cluster)}
             <div class="rows-side">{gateway::job(closeup)}{gateway::caches(closeup)}{gateway::result(closeup)}{crowd}</div>
         </div>
     }

@@ -16,7 +16,7 @@ use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::{positional_list, transient_list};
 
 use super::grid::{grid, grids};
-use super::{Closeup, crowd, nodes, roles, shuffle};
+use super::{Closeup, crowd, nodes, roles, shuffle, splits};
 
 /// A shard that the statement has not asked is marked as idle, but only once another has been
 /// asked.
@@ -34,6 +34,9 @@ pub(super) fn column(closeup: Closeup, shard: ReadSignal<ShardCard>) -> AnyView 
                 tables.retain(|table| !table.rows.is_empty());
                 // Each table then appears on one shard, so its range says nothing.
                 tables.iter_mut().for_each(|table| table.caption.clear());
+            }
+            for table in &mut tables {
+                table.caption = roles::placement_caption(&player.text.read(), &table.caption);
             }
             tables
         },
@@ -69,6 +72,7 @@ pub(super) fn column(closeup: Closeup, shard: ReadSignal<ShardCard>) -> AnyView 
                 {move || placeholder().map(|text| view! { <p class="closeup-label">{text}</p> })}
                 {move || tray(closeup, &shard.read())}
             </div>
+            {splits::handle(closeup, id)}
             <div class="rows-link">
                 {move || crowd::queue(&closeup.visitors.read(), id).or_else(|| inbox(closeup, &shard.read()))}
                 {flights}

@@ -114,19 +114,25 @@ fn owner(cells: &[String]) -> Option<&str> {
     cells.iter().map(String::as_str).find(|cell| is_name(cell))
 }
 
-/// The track of states. A state that the run skips is left out, which shows what a careless job
+/// The track of states. A state that the run skips is struck out, which shows what a careless job
 /// omits.
 fn stages(scene: Scene<'_>) -> AnyView {
     let current = Stage::at(scene.journal, scene.now).title;
     let is_blocked = scene.stored.job.as_ref().is_some_and(|job| job.waits_for.is_some());
     let item = |stage: &Stage| {
         let name = stage.title.to_lowercase();
-        let start = stage.start(scene.journal).filter(|_| !scene.hides(&name))?;
+        if scene.hides(&name) {
+            return None;
+        }
+        let start = stage.start(scene.journal);
+        let is_skipped = start.is_none();
+        let is_done = start.is_some_and(|start| start <= scene.now);
+        let rule = if is_skipped { "skipped" } else { stage.rule };
         let is_current = stage.title == current;
         Some(view! {
-            <li aria-current=is_current.then_some("step") data-done={start <= scene.now}
+            <li aria-current=is_current.then_some("step") data-done=is_done data-skipped=is_skipped
                 data-evidence=scene.highlights(&name)>
-                <b>{stage.title}</b><small>{stage.rule}</small>
+                <b>{stage.title}</b><small>{rule}</small>
                 <em>{if is_current && is_blocked { "job waits" } else { "" }}</em>
             </li>
         })
@@ -141,7 +147,9 @@ fn client(scene: Scene<'_>, request: &clients::Request<'_>) -> AnyView {
     let first_call = clients::exchanges(scene, statement, statement.started_at).next();
     let planned_at = first_call.map_or(statement.started_at, |call| call.sent_at);
     let schema = Stage::at(scene.journal, planned_at).title.to_lowercase();
-    request.card(scene, "waiting…", &format!("sees: {schema}"))
+    let is_committing = request.latest.text.trim().eq_ignore_ascii_case("commit");
+    let activity = if is_committing { "committing…" } else { "waiting…" };
+    request.card(scene, activity, &format!("sees: {schema}"))
 }
 
 /// One person's row, and the entries that name them.

@@ -16,8 +16,8 @@ const MIN_LATENCY_SCALE_MICROS: f64 = 200_000.0;
 const MIN_THROUGHPUT_SCALE: f64 = 10.0;
 /// Keeps the highest value below the top of the chart.
 const HEADROOM: f64 = 1.05;
-/// The least distance between two labels, in percent of the chart's height.
-const LABEL_SPACING: f64 = 14.0;
+/// Lifts the label of a line at zero off the axis, in percent of the chart's height.
+const MIN_LABEL_HEIGHT: f64 = 3.5;
 
 /// Converts a chart's times and values to percentages of its plot.
 struct Scale {
@@ -28,7 +28,8 @@ struct Scale {
 }
 
 impl Scale {
-    fn new(chart: &Chart) -> Self {
+    /// A scale that has room for all values of the run, and for the `limit`.
+    fn new(chart: &Chart, limit: Option<f64>) -> Self {
         let least = match chart.quantity {
             Quantity::Throughput => MIN_THROUGHPUT_SCALE,
             Quantity::Latency => MIN_LATENCY_SCALE_MICROS,
@@ -36,7 +37,7 @@ impl Scale {
         Self {
             start: chart.start,
             span_micros: chart.end.0.saturating_sub(chart.start.0),
-            top: round_up((chart.highest * HEADROOM).max(least)),
+            top: round_up((chart.highest.max(limit.unwrap_or(0.0)) * HEADROOM).max(least)),
         }
     }
 
@@ -76,21 +77,33 @@ fn format_value(quantity: Quantity, value: f64) -> String {
     }
 }
 
+/// The CSS `bottom` of the last of several labels, whose lines end at the ascending `heights`.
+///
+/// A label must clear each lower one by a line of text. The heights are percentages of a plot whose
+/// size only the browser knows, so the comparison is left to CSS.
+fn stacked_position(heights: &[f64]) -> String {
+    let clear_of = |(labels_between, height): (usize, &f64)| {
+        format!("{height:.1}% + {labels_between} * var(--label-height)")
+    };
+    let bounds = Vec::from_iter(heights.iter().rev().enumerate().map(clear_of));
+    format!("max({})", bounds.join(", "))
+}
+
 /// A label at the end of each line, pushed upwards where it would cover a lower one.
 fn labels(chart: &Chart, scale: &Scale) -> Vec<AnyView> {
     let has_values = |line: &&Line| line.points.iter().any(|point| point.value.is_some());
     let mut lines = Vec::from_iter(chart.lines.iter().rev().filter(has_values));
     lines.sort_by_key(|line| line.latest().unwrap_or(0.0).round() as u64);
-    let mut lowest_free = LABEL_SPACING / 4.0;
+    let mut heights = Vec::new();
     let label = |line: &Line| {
-        let height = scale.height_percent(line.latest()).max(lowest_free);
-        lowest_free = height + LABEL_SPACING;
+        heights.push(scale.height_percent(line.latest()).max(MIN_LABEL_HEIGHT));
+        let bottom = stacked_position(&heights);
         let left = line.points.last().map_or(0.0, |point| scale.x_percent(point.at));
         let value =
             line.latest().map_or("–".to_owned(), |value| format_value(chart.quantity, value));
         view! {
             <span class="load-label" data-line=line.name
-                style:left=format!("{left:.1}%") style:bottom=format!("{height:.1}%")>
+                style:left=format!("{left:.1}%") style:bottom=bottom>
                 <b>{value}</b>" "{line.name}
             </span>
         }
@@ -99,12 +112,24 @@ fn labels(chart: &Chart, scale: &Scale) -> Vec<AnyView> {
     lines.into_iter().map(label).collect()
 }
 
-pub(super) fn draw(player: Player, chart: &Chart) -> AnyView {
-    let (part, title) = match chart.quantity {
-        Quantity::Throughput => ("throughput", "Requests per second"),
-        Quantity::Latency => ("latency", "Latency: the wait for an answer"),
+/// Shades the part of the plot above a limit, which the lines should stay below.
+fn excess_zone(chart: &Chart, scale: &Scale, limit: f64) -> AnyView {
+    let name = match chart.quantity {
+        Quantity::Throughput => "capacity",
+        Quantity::Latency => "goal",
     };
-    let scale = Scale::new(chart);
+    let bottom = format!("{:.1}%", scale.height_percent(Some(limit)));
+    let label = format!("{name} {}", format_value(chart.quantity, limit));
+    view! { <div class="load-limit" style:bottom=bottom><span>{label}</span></div> }.into_any()
+}
+
+/// Draws a chart. `latency_goal` is in microseconds, and only a chart of the latency shows it.
+pub(super) fn draw(player: Player, chart: &Chart, latency_goal: Option<f64>) -> AnyView {
+    let (part, title, limit) = match chart.quantity {
+        Quantity::Throughput => ("throughput", "Requests per second", chart.capacity),
+        Quantity::Latency => ("latency", "Latency: the wait for an answer", latency_goal),
+    };
+    let scale = Scale::new(chart, limit);
     let tick = |value: f64| view! { <span>{format_value(chart.quantity, value)}</span> };
     let ticks = Vec::from([scale.top, scale.top / 2.0, 0.0].map(tick));
     let path = |line: &Line| view! { <path data-line=line.name d=scale.path(line)></path> };
@@ -115,6 +140,7 @@ pub(super) fn draw(player: Player, chart: &Chart) -> AnyView {
             <figcaption>{title}</figcaption>
             <div class="load-scale" aria-hidden="true">{ticks}</div>
             <div class="load-plot">
+                {limit.map(|limit| excess_zone(chart, &scale, limit))}
                 <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">{paths}</svg>
                 {labels(chart, &scale)}
             </div>
@@ -136,11 +162,18 @@ mod tests {
         };
         let line = Line { name: "line", points: (1..).zip(values).map(point).collect() };
         let highest = values.iter().flatten().copied().fold(0.0, f64::max);
-        Chart { quantity, lines: vec![line], highest, start: Time(1_000_000), end: Time(5_000_000) }
+        Chart {
+            quantity,
+            lines: vec![line],
+            highest,
+            capacity: None,
+            start: Time(1_000_000),
+            end: Time(5_000_000),
+        }
     }
 
     fn top(quantity: Quantity, highest: f64) -> u64 {
-        Scale::new(&chart(quantity, &[Some(0.0), Some(highest), None])).top.round() as u64
+        Scale::new(&chart(quantity, &[Some(0.0), Some(highest), None]), None).top.round() as u64
     }
 
     #[test]
@@ -159,15 +192,29 @@ mod tests {
     }
 
     #[test]
+    fn the_scale_has_room_for_a_limit() {
+        let calm = chart(Quantity::Throughput, &[Some(9.0)]);
+        assert_eq!(Scale::new(&calm, Some(25.0)).top.round() as u64, 30);
+    }
+
+    #[test]
+    fn a_label_clears_the_lower_ones() {
+        assert_eq!(
+            stacked_position(&[20.0, 21.0]),
+            "max(21.0% + 0 * var(--label-height), 20.0% + 1 * var(--label-height))"
+        );
+    }
+
+    #[test]
     fn a_missing_value_leaves_a_gap_in_the_line() {
         let chart = chart(Quantity::Throughput, &[Some(0.0), Some(60.0), None, Some(40.0)]);
-        let path = Scale::new(&chart).path(&chart.lines[0]);
+        let path = Scale::new(&chart, None).path(&chart.lines[0]);
         assert_eq!(path, "M0.0,100.0 25.0,25.0h0M75.0,50.0h0");
     }
 
     #[test]
     fn a_chart_without_duration_has_finite_coordinates() {
         let chart = Chart { end: Time::ZERO, ..chart(Quantity::Latency, &[]) };
-        assert!(Scale::new(&chart).x_percent(chart.start).is_finite());
+        assert!(Scale::new(&chart, None).x_percent(chart.start).is_finite());
     }
 }

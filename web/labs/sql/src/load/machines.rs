@@ -14,22 +14,41 @@ use leptos::prelude::*;
 use shardlab_lab_sql::inspect::load::{Bar, Contents, LoadView, Machine, MachineKind, Queue};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::{Player, Target};
+use std::collections::BTreeMap;
 
 const MAX_QUEUE_DOTS: u64 = 200;
 /// The possible distances between the dots of a stream, in pixels. Each divides the distance that the
 /// dots travel in one cycle of the `load-flow` animation, so that the cycle repeats without a jump.
 const DOT_SPACINGS: [u64; 6] = [12, 16, 24, 32, 48, 96];
+/// Leaves a gateway's card beside the incoming stream, and curves away to the left.
+const REFUSAL_PATH: &str = "M47 100Q43 20 24 30";
 
-pub(super) fn draw(player: Player, load: &LoadView, unanswered: Option<u64>) -> AnyView {
+/// The course and the scale of the stream that reaches one machine.
+struct Inflow {
+    path: String,
+    /// The part of the machine's rate that is drawn as retries.
+    retries: u64,
+    full_rate: u64,
+}
+
+pub(super) fn draw(
+    player: Player,
+    load: &LoadView,
+    unanswered: Option<u64>,
+    key_ranges: &BTreeMap<String, String>,
+) -> AnyView {
     let full_rate = load.full_rate;
-    let tier = |machines: &Vec<Machine>| {
+    let tier = |(depth, machines): (usize, &Vec<Machine>)| {
+        // Retries are counted at the clients, so only an undivided stream from them can show them.
+        let retries = if depth == 0 && machines.len() == 1 { load.retries_per_second } else { 0 };
         let draw_column = |(position, machine): (usize, &Machine)| {
-            column(player, machine, &stream_path(position, machines.len()), full_rate)
+            let inflow = Inflow { path: stream_path(position, machines.len()), retries, full_rate };
+            column(player, machine, &inflow, key_ranges.get(&machine.name))
         };
         let columns = Vec::from_iter(machines.iter().enumerate().map(draw_column));
         view! { <div class="load-tier" style=("--count", machines.len().to_string())>{columns}</div> }
     };
-    let tiers = Vec::from_iter(load.tiers.iter().map(tier));
+    let tiers = Vec::from_iter(load.tiers.iter().enumerate().map(tier));
     // A request that waits for a connection is in no machine's queue, so the clients count it.
     let has_pool =
         |machine: &Machine| matches!(machine.contents, Some(Contents::Connections { .. }));
@@ -86,8 +105,42 @@ fn dot_spacing(rate: u64, full_rate: u64) -> u64 {
     DOT_SPACINGS.into_iter().min_by_key(|spacing| spacing.abs_diff(exact)).unwrap_or(exact)
 }
 
+/// A band of moving dots. The style sheet colors and places it by its `kind`.
+fn stream(kind: &'static str, path: &str, rate: u64, full_rate: u64) -> AnyView {
+    view! {
+        <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true"
+            data-stream=kind style=("--share", contents::share(rate, full_rate))>
+            <path d=path.to_owned()></path>
+            <path d=path.to_owned() stroke-dasharray=format!("0 {}", dot_spacing(rate, full_rate))></path>
+        </svg>
+    }
+    .into_any()
+}
+
+/// The streams in front of a machine. Retries run beside the new requests, and refusals bounce off.
+fn streams(machine: &Machine, inflow: &Inflow) -> Vec<AnyView> {
+    let Inflow { ref path, retries, full_rate } = *inflow;
+    let rate = machine.requests_per_second;
+    let mut drawn = Vec::new();
+    if retries > 0 && rate > retries {
+        drawn.push(stream("new", path, rate - retries, full_rate));
+        drawn.push(stream("retries", path, retries, full_rate));
+    } else {
+        drawn.push(stream("all", path, rate, full_rate));
+    }
+    let refused = machine.bars.iter().find(|bar| bar.label == "Refused" && bar.per_second > 0);
+    drawn.extend(refused.map(|bar| stream("refused", REFUSAL_PATH, bar.per_second, full_rate)));
+    drawn
+}
+
 /// A machine's card, below its stream and its queue.
-fn column(player: Player, machine: &Machine, path: &str, full_rate: u64) -> AnyView {
+fn column(
+    player: Player,
+    machine: &Machine,
+    inflow: &Inflow,
+    key_range: Option<&String>,
+) -> AnyView {
+    let full_rate = inflow.full_rate;
     let rate = machine.requests_per_second;
     let batch = machine.writes_per_request.filter(|_| rate > 0);
     let is_highlighted = player.is_highlighted(&Target::Node(machine.name.clone()));
@@ -98,10 +151,7 @@ fn column(player: Player, machine: &Machine, path: &str, full_rate: u64) -> AnyV
     view! {
         <div class="load-machine">
             <div class="load-pipe" class:idle={rate == 0} style=("--share", contents::share(rate, full_rate))>
-                <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
-                    <path d=path.to_owned()></path>
-                    <path d=path.to_owned() stroke-dasharray=format!("0 {}", dot_spacing(rate, full_rate))></path>
-                </svg>
+                {streams(machine, inflow)}
                 <b>
                     {format!("{rate}/s")}
                     {batch.map(|writes| view! { <small>{format!(" of +{writes} each")}</small> })}
@@ -110,6 +160,7 @@ fn column(player: Player, machine: &Machine, path: &str, full_rate: u64) -> AnyV
             </div>
             <div class="load-card" class:faulty=machine.fault.is_some() data-evidence=is_highlighted>
                 {heading(player, machine)}
+                {key_range.cloned().map(|range| view! { <p class="load-range">{range}</p> })}
                 {machine.contents.as_ref().map(|held| contents::draw(player, held))}
                 {bars(player, &machine.bars, full_rate)}
                 {inside}
@@ -162,19 +213,25 @@ fn gauge(percent: u32, shows_headroom: bool) -> AnyView {
     .into_any()
 }
 
-/// A dot for each request that waits, and a cross for each lost write. The style sheet widens the pile
-/// by `--length` when it has no room to grow taller.
+/// A dot for each request that waits, a ring if its client has given up, and a cross for each lost
+/// write. The style sheet widens the pile by `--length` when it has no room to grow taller.
 fn queue(player: Player, queue: &Queue) -> AnyView {
-    let dots = |count: u64, is_lost: bool| {
-        Vec::from_iter((0..count.min(MAX_QUEUE_DOTS)).map(|_| view! { <i class:lost=is_lost></i> }))
+    let dots = |count: u64, class: &'static str| {
+        Vec::from_iter((0..count.min(MAX_QUEUE_DOTS)).map(|_| view! { <i class=class></i> }))
     };
+    // A queue that is too long to draw loses its oldest dots, so that both kinds remain visible.
+    let awaited = queue.length.saturating_sub(queue.abandoned);
+    let rings = queue.abandoned.min(MAX_QUEUE_DOTS.saturating_sub(awaited));
+    let abandoned = (queue.abandoned > 0).then(|| {
+        view! { <span>", "<i class="abandoned"></i><b>{queue.abandoned}</b>" abandoned"</span> }
+    });
     let lost = (queue.lost > 0).then(|| view! { <em>", "<b>{queue.lost}</b>" lost"</em> });
     view! {
         <div class="load-queue hued" class:empty={queue.length + queue.lost == 0}
             style=("--length", queue.length.min(MAX_QUEUE_DOTS).to_string())
             data-evidence=highlights_part(player, "queue")>
-            <p><b>{queue.length}</b>" "{queue.label}{lost}</p>
-            <div aria-hidden="true">{dots(queue.lost, true)}{dots(queue.length, false)}</div>
+            <p><b>{queue.length}</b>" "{queue.label}{lost}{abandoned}</p>
+            <div aria-hidden="true">{dots(queue.lost, "lost")}{dots(rings, "abandoned")}{dots(awaited, "")}</div>
         </div>
     }
     .into_any()

@@ -183,6 +183,9 @@ fn version(
         }
     }));
     let is_dead = tags.is_empty() && is_below_watermark(db, &chain.versions[index]);
+    let is_replaced = tags.is_empty()
+        && chain.versions[index].status == TransactionStatus::Committed
+        && !is_current(&chain.versions[index]);
     let is_highlighted_dead = is_dead && highlights_part(player, "dead");
     let is_labelled_dead = is_highlighted_dead || (is_dead && is_numbered);
     let is_highlighted = highlights_part(player, &format!("version {} {}", chain.name, index + 1))
@@ -194,13 +197,13 @@ fn version(
         view! { <em class="txn-commit">{format!("#{number}")}</em> }
     });
     view! {
-        <li class:dead=is_dead class:obsolete=is_labelled_dead data-evidence=is_highlighted
+        <li class:dead=is_dead class:replaced=is_replaced class:obsolete=is_labelled_dead data-evidence=is_highlighted
             style=("--share", format!("{:.3}", share_of_largest(db, &chain.versions[index])))
         >
             {chip(db, row, index, collects_early(player))}
             {tags}
-            {number}
             {is_labelled_dead.then(|| view! { <span class="txn-tag">"reclaimable"</span> })}
+            {number}
         </li>
     }
     .into_any()

@@ -183,7 +183,7 @@ impl Form {
     }
 
     /// A verdict describes the whole run, and would contradict a picture that is still half-way.
-    /// The picture therefore moves to the end, unless a miss is best seen at `decisive_micros`.
+    /// The picture therefore moves to the end, unless the verdict is best seen at `decisive_micros`.
     pub(super) fn finish_playback(self, decisive_micros: Option<u64>) {
         let Some(Run { player, .. }) = self.run else { return };
         match decisive_micros {

@@ -5,7 +5,7 @@
 //! scenarios from the answer, so nothing else that happens to the picture can affect it.
 
 use leptos::prelude::*;
-use shardlab_course::{Control, GoalResult, SeedResult, Task, Trial};
+use shardlab_course::{Control, GoalResult, SeedResult, Task, TaskKind, Trial};
 use shardlab_ui::lab::{Labs, use_labs};
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::Worker;
@@ -97,8 +97,22 @@ impl Grading {
         self.form.finish_playback(self.decisive_moment());
     }
 
-    /// The author's `show_at` of the first goal that the run in the picture misses.
+    /// The moment that best explains the grade, unless that is the end of the run.
     fn decisive_moment(self) -> Option<u64> {
+        if self.has_passed() { self.moment_of_damage() } else { self.moment_of_miss() }
+    }
+
+    /// The moment at which a successful attack has met all its goals. The evidence, such as two
+    /// overlapping leases, may be gone by the end of the run, because the cluster recovers.
+    fn moment_of_damage(self) -> Option<u64> {
+        let results = self.results.get();
+        let shown_run = results.into_iter().find(|run| run.seed == Task::SHOWN_SEED)?;
+        let last_goal_met = shown_run.goals.ok()?.iter().map(|goal| goal.at_micros).max();
+        last_goal_met.filter(|_| self.form.task.kind == TaskKind::Break)
+    }
+
+    /// The author's `show_at` of the first goal that the run in the picture misses.
+    fn moment_of_miss(self) -> Option<u64> {
         let goals = &self.form.task.goals;
         let is_missed =
             |graded: GradedGoal| !graded.result.is_met && graded.seed == Task::SHOWN_SEED;

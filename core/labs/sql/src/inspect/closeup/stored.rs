@@ -37,11 +37,12 @@ impl Scene<'_> {
             }
             // During a schema change, the shard's rows may have other columns than the catalog.
             let columns = table_columns(partition.map_or(table, |partition| partition.table()));
-            grids.push(Grid {
+            let grid = Grid {
                 title: table.name.clone(),
                 caption: self.describe_placement(table, shard),
                 ..self.partition_grid(store, &table.name, &columns)
-            });
+            };
+            grids.extend(split_by_time_partition(table, &grid).unwrap_or_else(|| [grid].into()));
             let is_shown = |index: &&Index| !index.primary && !self.options.hides(&index.name);
             let indexes = table.indexes.iter().filter(is_shown);
             grids.extend(indexes.map(|index| self.index_grid(shard, store, table, index)));
@@ -195,6 +196,30 @@ impl Scene<'_> {
         let entries = partition.indexed_rows(position).map(alloc::borrow::Cow::into_owned);
         Some(self.grid(&index_columns(table, &table.indexes[position]), entries, total))
     }
+}
+
+/// One grid for each partition that has rows, if `table` is partitioned by an integer column.
+/// `None` unless all of its rows are drawn and its caption is free to name the partition.
+fn split_by_time_partition(table: &Table, grid: &Grid) -> Option<Vec<Grid>> {
+    let partitions = table.time_partitions.as_ref().filter(|partitions| partitions.is_integer)?;
+    if grid.rows.is_empty() || grid.omitted_rows > 0 || !grid.caption.is_empty() {
+        return None;
+    }
+    let name = &table.columns.get(partitions.column)?.name;
+    let position = grid.columns.iter().position(|column| column.name == *name)?;
+    let mut rows_by_start = BTreeMap::<i64, Vec<GridRow>>::new();
+    for row in &grid.rows {
+        let value: i64 = row.cells.get(position)?.parse().ok()?;
+        rows_by_start.entry(partitions.round_down(value)).or_default().push(row.clone());
+    }
+    let piece = |(start, rows): (i64, Vec<GridRow>)| {
+        let range = match partitions.width {
+            1 => start.to_string(),
+            width => format!("{start}–{}", start.saturating_add(width - 1)),
+        };
+        Grid { caption: format!("partition for {name} {range}"), rows, ..grid.clone() }
+    };
+    (rows_by_start.len() <= MAX_TABLES).then(|| rows_by_start.into_iter().map(piece).collect())
 }
 
 /// The row's hash on the drawn scale, computed as its shard in a cluster of [`HASH_SCALE`] shards.

@@ -1,6 +1,7 @@
 //! The history of throughput and latency. The lines end at the playhead. Their scale covers the
 //! whole run so that it holds still, and can therefore hint at a peak that is yet to come.
 
+use super::retries::RetryHistory;
 use super::{Options, WINDOW, count};
 use alloc::vec;
 use alloc::vec::Vec;
@@ -21,6 +22,8 @@ pub struct Chart {
     pub lines: Vec<Line>,
     /// The highest value of the whole run, so that the scale holds still during playback.
     pub highest: f64,
+    /// The requests per second that a sole machine can serve. Only a run with a retry policy has one.
+    pub capacity: Option<f64>,
     /// The time at which the load begins.
     pub start: Time,
     /// The end of the run.
@@ -76,7 +79,7 @@ pub fn load_charts(session: &Session, cluster: usize) -> Vec<Chart> {
         for line in &mut lines {
             line.points.truncate(past);
         }
-        Chart { quantity, lines, highest, start, end }
+        Chart { quantity, lines, highest, capacity: None, start, end }
     };
     let throughput = options.shows_throughput.then(|| {
         let mut lines = vec![
@@ -88,17 +91,36 @@ pub fn load_charts(session: &Session, cluster: usize) -> Vec<Chart> {
             let name = failure_name(session, cluster);
             lines.push(rate_line(name, &buckets, |bucket| Some(bucket.failed)));
         }
-        chart(Quantity::Throughput, lines)
+        let Some(history) = RetryHistory::scan(session, cluster) else {
+            return chart(Quantity::Throughput, lines);
+        };
+        lines.push(attempts_line(&buckets, &history));
+        // Only a machine that has been saturated reveals its capacity.
+        let is_saturated = buckets.iter().any(|bucket| bucket.is_saturated);
+        let capacity = history.capacity().filter(|_| is_saturated);
+        let mut throughput = Chart { capacity, ..chart(Quantity::Throughput, lines) };
+        // Until the first retry, the attempts are just the new requests, and only set the scale.
+        if history.retries_between(Time::ZERO, session.now()) == 0 {
+            throughput.lines.pop();
+        }
+        throughput
     });
     let latency = options.shows_latency.then(|| chart(Quantity::Latency, vec![p99_line(&buckets)]));
     throughput.into_iter().chain(latency).collect()
 }
 
-/// The highest rate of new requests in the whole run, or 0 for a closed loop.
-pub(super) fn peak_arrival_rate(session: &Session, cluster: usize) -> u64 {
+/// The highest rate of attempts in the whole run, or 0 for a closed loop.
+pub(super) fn peak_arrival_rate(session: &Session, cluster: usize, history: &RetryHistory) -> u64 {
     let buckets = session.activity(cluster, Time::ZERO, session.end()).buckets;
-    let rates = rate_line("new", &buckets, |bucket| bucket.offered).points.into_iter();
+    let rates = attempts_line(&buckets, history).points.into_iter();
     rates.filter_map(|point| point.value).fold(0.0, f64::max) as u64
+}
+
+/// The new requests and the retries together.
+fn attempts_line(buckets: &[ActivityBucket], history: &RetryHistory) -> Line {
+    rate_line("attempts", buckets, |bucket| {
+        Some(bucket.offered? + history.retries_between(bucket.from, bucket.until))
+    })
 }
 
 /// Failures are called refusals if a throttle can account for all of them. Under a retry policy it
@@ -129,13 +151,13 @@ fn first_loaded_bucket(buckets: &[ActivityBucket]) -> Option<usize> {
 fn rate_line(
     name: &'static str,
     buckets: &[ActivityBucket],
-    requests: fn(&ActivityBucket) -> Option<u64>,
+    requests: impl Fn(&ActivityBucket) -> Option<u64>,
 ) -> Line {
     let point = |last: usize| {
         let at = buckets[last].until;
         let first = buckets[..last].partition_point(|bucket| bucket.from + WINDOW < at);
         let seconds = at.since(buckets[first].from).0.max(1) as f64 / 1e6;
-        let total = buckets[first..=last].iter().filter_map(requests).reduce(u64::saturating_add);
+        let total = buckets[first..=last].iter().filter_map(&requests).reduce(u64::saturating_add);
         Point { at, value: total.map(|total| total as f64 / seconds) }
     };
     Line { name, points: (0..buckets.len()).map(point).collect() }

@@ -6,6 +6,7 @@
 
 use super::charts::peak_arrival_rate;
 use super::contents::{self, Bucket, Contents};
+use super::retries::RetryHistory;
 use super::tallies::{Counted, Tallies, flush_target};
 use super::{Options, WINDOW, count};
 use crate::inspect::{
@@ -34,8 +35,8 @@ pub struct LoadView {
     pub requests_per_second: u64,
     pub retries_per_second: u64,
     pub retry_budget: Option<Bucket>,
-    /// The rate that fills a pipe or a bar: the run's highest arrival rate, so that widths are
-    /// comparable. In a closed loop or a retry storm, the clients' present rate may replace it.
+    /// The rate that fills a pipe or a bar: the run's highest rate of attempts, so that widths are
+    /// comparable. In a closed loop, the clients' present rate may replace it.
     pub full_rate: u64,
     /// The machines in rows, in the order in which a request passes them.
     pub tiers: Vec<Vec<Machine>>,
@@ -79,11 +80,13 @@ pub struct Queue {
     pub label: &'static str,
     /// The confirmed writes that a crash has destroyed.
     pub lost: u64,
+    /// The part of `length` whose clients have given up. Those requests are the oldest.
+    pub abandoned: u64,
 }
 
 impl Queue {
     fn waiting(length: u64) -> Self {
-        Self { length, label: "waiting", lost: 0 }
+        Self { length, label: "waiting", lost: 0, abandoned: 0 }
     }
 }
 
@@ -115,6 +118,7 @@ pub fn load_view(session: &Session, cluster: usize) -> Option<LoadView> {
         nodes: session.snapshot().nodes,
         flows: if has_workload { activity_view(session, cluster).flows } else { Vec::new() },
         options: Options::of(session.text()),
+        retries: RetryHistory::scan(session, cluster).unwrap_or_default(),
     };
     // Clients ask a cache and the database separately, so the two stand side by side.
     let mut tiers = vec![
@@ -130,7 +134,7 @@ pub fn load_view(session: &Session, cluster: usize) -> Option<LoadView> {
         requests_per_second,
         retries_per_second: scene.tallies.total_rate(Counted::Part(Tally::Retry)),
         retry_budget: contents::retry_budget(&scene.state),
-        full_rate: peak_arrival_rate(session, cluster).max(requests_per_second),
+        full_rate: peak_arrival_rate(session, cluster, &scene.retries).max(requests_per_second),
         tiers,
     })
 }
@@ -145,6 +149,7 @@ struct Scene<'s> {
     nodes: Vec<NodeSnapshot>,
     flows: Vec<FlowView>,
     options: Options,
+    retries: RetryHistory,
 }
 
 impl Scene<'_> {
@@ -233,6 +238,7 @@ impl Scene<'_> {
                 length: self.buffered(node, "unflushed-writes")?,
                 label: "in memory",
                 lost: self.buffered(node, "lost-increments").unwrap_or(0),
+                abandoned: 0,
             };
             Some(Machine {
                 // A client repeats a write that waits long for its flush, which is no further load.
@@ -299,9 +305,15 @@ impl Scene<'_> {
         if flushed_to == Some(node) {
             server.writes_per_request = self.count("writes-per-flush").filter(|writes| *writes > 0);
         }
+        if let Some(queue) = &mut server.queue {
+            queue.abandoned = self.retries.abandoned_calls.min(queue.length);
+        }
         let [shard] = shards[..] else { return Some(server) };
-        if self.options.shows_memory && self.cluster.machines().count() == 1 {
-            server.queue = self.count("unfinished-requests").map(Queue::waiting);
+        if self.options.shows_memory {
+            // Reads that wait for the disk are counted only for the whole cluster.
+            if self.cluster.machines().count() == 1 {
+                server.queue = self.count("unfinished-requests").map(Queue::waiting);
+            }
             server.bars = vec![
                 Bar::new("From memory", self.tallies.rate(node, Counted::MemoryRead)),
                 Bar::new("From disk", self.tallies.rate(node, Counted::DiskRead)),

@@ -3,12 +3,14 @@
 //!
 //! `machines` measures the cluster at the playhead, with the help of `contents` and `tallies`, and
 //! `charts` measures its history. All rates cover the last second, so the two halves agree.
+//! `retries` adds the figures of a retry storm to both.
 //! `docs/course/load.md` describes the picture for authors.
 
 mod charts;
 mod contents;
 mod conversation;
 mod machines;
+mod retries;
 mod tallies;
 
 pub use crate::server::RowResidence;

@@ -7,7 +7,7 @@
 
 use crate::inspect::activity::Window;
 use crate::parts::Tally;
-use crate::waterfall::sent;
+use crate::waterfall::{Event, sent, traced};
 use crate::{Message, Process, SqlEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -108,6 +108,11 @@ pub(super) fn flush_target(
     let is_only_target = flushed_to.iter().all(|node| *node == target);
     let other_calls = asked_by_others.iter().filter(|node| **node == target).count();
     (is_only_target && other_calls < flushed_to.len()).then_some(target)
+}
+
+/// Whether a client sends a retry in this event.
+pub(super) fn is_retry(event: &Event) -> bool {
+    traced(event).and_then(classify_event) == Some(Counted::Part(Tally::Retry))
 }
 
 /// The outcome that a message reveals about its sender, if any.
