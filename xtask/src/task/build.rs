@@ -177,7 +177,28 @@ fn with_link_preview(html: &str, url: &str) -> Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
+
+    /// The page's crates along these kinds of dependencies, each with its enabled features.
+    fn crates_with_features(edges: &str) -> Result<BTreeSet<String>> {
+        let mut tree = cargo("tree --locked -p shardlab-web --prefix none --target");
+        tree.args([WASM_TARGET, "--edges", edges, "--format", "{p} {f}"]);
+        // Cargo marks a crate that it has listed before with `(*)`.
+        let crate_of = |line: &str| line.trim_end_matches("(*)").trim().to_owned();
+        Ok(shell::stdout(&mut tree)?.lines().map(crate_of).collect())
+    }
+
+    /// If a dev-dependency enables a feature of a shared crate, `wasm-pack test` compiles everything
+    /// above that crate a second time. The remedy is to enable the feature in `web/Cargo.toml`.
+    #[test]
+    fn page_and_browser_tests_share_one_build() -> Result<()> {
+        let in_page = crates_with_features("normal,build")?;
+        let in_tests = crates_with_features("normal,build,dev")?;
+        assert_eq!(Vec::from_iter(in_page.difference(&in_tests)), Vec::<&String>::new());
+        Ok(())
+    }
 
     #[test]
     fn link_preview_uses_the_public_url() -> Result<()> {
