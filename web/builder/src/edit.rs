@@ -146,6 +146,15 @@ pub(crate) fn add_lines(text: &str, lines: &str) -> String {
     timing::insert_untimed(text, offset, lines)
 }
 
+/// Separates a message from the statement that it quotes.
+const QUOTATION_PREFIX: &str = ", in the script line ";
+
+/// A message of [`validate`] without the statement that it quotes, for a user who sees no script.
+#[must_use]
+pub fn without_quotation(message: &str) -> &str {
+    message.split_once(QUOTATION_PREFIX).map_or(message, |(reason, _)| reason)
+}
+
 /// Formats a diagnostic for the user. The message quotes the statement concerned, unless the form
 /// has a section for that statement.
 fn explain(text: &str, diagnostic: &Diagnostic) -> String {
@@ -153,7 +162,7 @@ fn explain(text: &str, diagnostic: &Diagnostic) -> String {
     let culprit = statements(text).into_iter().find(|statement| statement.bytes.contains(&offset));
     match culprit {
         Some(statement) if Kind::of(&statement).is_none() => {
-            format!("{}, in the script line “{}”", diagnostic.message, join(&statement.tokens))
+            format!("{}{QUOTATION_PREFIX}“{}”", diagnostic.message, join(&statement.tokens))
         }
         _ => diagnostic.message.clone(),
     }

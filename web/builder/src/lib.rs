@@ -37,6 +37,6 @@ mod statement;
 mod timing;
 
 pub use controls::Kind;
-pub use edit::{Change, Edited, apply, validate};
+pub use edit::{Change, Edited, apply, validate, without_quotation};
 pub use form::{Choice, ControlView, Section, SectionId, sections};
 pub use hot_key::HotKeyInput;

@@ -17,11 +17,13 @@ mod percolator;
 mod phases;
 mod replicas;
 mod saga;
+mod viewpoint;
 
 use leptos::prelude::*;
 use shardlab_lab_commit::closeup::evidence::{AuditView, latest_audit};
 use shardlab_lab_commit::closeup::{BankDetails, details};
 use shardlab_lab_commit::inspect::BankView;
+use shardlab_lab_commit::sequence::{RowKind, SequenceView, Subject, sequence};
 use shardlab_lab_commit::timeline::{TransferStatus, TransferView};
 use shardlab_layout::picture::model::Node;
 use shardlab_layout::wording::readable;
@@ -47,6 +49,8 @@ struct Scene {
     names: Memo<AccountNames>,
     shows_logs: Memo<bool>,
     audit: Memo<AuditView>,
+    /// The shard to whose knowledge the picture is reduced, if any.
+    observer: Memo<Option<String>>,
 }
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
@@ -58,7 +62,14 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     let details = Memo::new(move |_| {
         player.coarse_revision.track();
         let name = transfer.get().map(|transfer| transfer.name);
-        player.read(|session| details(session, cluster, name.as_deref())).unwrap_or_default()
+        let mut details =
+            player.read(|session| details(session, cluster, name.as_deref())).unwrap_or_default();
+        if let Some(name) = name.filter(|_| bank.read().as_ref().is_some_and(has_replicated_shards))
+            && let Some(events) = player.read(|session| sequence(session, cluster, &name))
+        {
+            keep_prepare_records(&mut details, &events);
+        }
+        details
     });
     let names = Memo::new(move |_| AccountNames::parse(&player.text.read()));
     let hides = move |part: &str| is_hidden(&player.text.read(), part);
@@ -69,7 +80,19 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
         player.coarse_revision.track();
         player.read(|session| latest_audit(session, cluster))
     });
-    let scene = Scene { player, cluster, bank, transfer, details, nodes, names, shows_logs, audit };
+    let observer = Memo::new(move |_| viewpoint::observer(player, bank.read().as_ref()?));
+    let scene = Scene {
+        player,
+        cluster,
+        bank,
+        transfer,
+        details,
+        nodes,
+        names,
+        shows_logs,
+        audit,
+        observer,
+    };
     publish_name_colors(move || {
         bank.get().map(|bank| machines::name_colors(&bank, &names.read())).unwrap_or_default()
     });
@@ -77,19 +100,38 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
         <div class="bank-closeup" data-role="bank-closeup" class:with-clocks=move || details.read().clocks.is_some()
             class:without-logs=move || !shows_logs.get() class:without-diagram=move || hides("diagram")
             class:without-bounds=move || hides("bounds") class:without-total=move || hides("total")
+            class:with-observer=move || observer.read().is_some()
         >
             {move || heading(scene)}
             {diagram::diagram(scene)}
             <div class="bank-side">
                 {move || details.read().clocks.as_ref().map(|view| clocks::chart(player, view))}
                 {move || saga::plan(player, &details.read(), &names.read())}
-                {move || hides("diagram").then(|| replicas::coordinator_group(scene))}
+                {move || details.read().clocks.is_none().then(|| replicas::coordinator_group(scene))}
                 {machines::cards(scene)}
                 {move || bank.get().map(|bank| totals(scene, &bank, &details.read(), &names.read()))}
             </div>
         </div>
     }
     .into_any()
+}
+
+fn has_replicated_shards(bank: &BankView) -> bool {
+    bank.shards.iter().any(|shard| shard.nodes.len() > 1)
+}
+
+/// A group's outcome replaces its prepare record as soon as a majority has logged it, but is known
+/// only once the leader applies it. An empty log in between would wrongly suggest an abort.
+fn keep_prepare_records(details: &mut BankDetails, events: &SequenceView) {
+    let logged_prepares = events.rows.iter().filter(|row| {
+        row.subject == Subject::Prepared
+            && matches!(row.kind, RowKind::Step { is_logged: true, .. })
+    });
+    for row in logged_prepares {
+        if let Some(shard) = events.lifelines.iter().find(|lifeline| lifeline.node == row.node) {
+            details.logs.entry(shard.title.clone()).or_insert("prepared");
+        }
+    }
 }
 
 /// The highlighted transfer, or else the newest of the followed client or of all. In a busy bank the
@@ -114,7 +156,11 @@ fn watch_transfer(player: Player, bank: Memo<Option<BankView>>) -> Memo<Option<T
 }
 
 /// Names the transfer, and the outcome as its client knows it.
-fn heading(Scene { player, transfer, names, .. }: Scene) -> AnyView {
+fn heading(Scene { player, transfer, names, observer, .. }: Scene) -> AnyView {
+    if let Some(observer) = observer.get() {
+        let title = format!("All that {observer} knows");
+        return view! { <p class="bank-heading"><b>{title}</b></p> }.into_any();
+    }
     let transfer = transfer.get();
     let subject = transfer.as_ref().map(|TransferView { description, .. }| {
         names.read().payment(description).unwrap_or_else(|| payment(description))

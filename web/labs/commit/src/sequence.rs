@@ -343,7 +343,9 @@ impl Diagram<'_> {
         };
         // The box at the top of a span says what the span means.
         let suffix = match row.kind {
-            RowKind::Step { lock: Some(LockChange::InDoubt), .. } => ", locked",
+            RowKind::Step { lock: Some(LockChange::InDoubt), .. } if !self.columns.is_narrow() => {
+                ", locked"
+            }
             RowKind::Step { lock: Some(LockChange::Acquired), .. }
                 if self.shows_logs && !self.columns.is_narrow() =>
             {

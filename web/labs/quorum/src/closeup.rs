@@ -36,13 +36,22 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     replica_board(player, cluster, board, insets.into_any())
 }
 
+/// The values in the order in which they take their colors. Those of a `color` option come first,
+/// so that they keep their colors when a task lets the learner reorder the writes.
+fn color_order(context: BoardContext<'_>, written_values: &[String]) -> Vec<String> {
+    let listed = &context.options.color_columns;
+    let others = written_values.iter().map(String::as_str).filter(|value| !listed.contains(value));
+    listed.iter().copied().chain(others).map(str::to_owned).collect()
+}
+
 /// Starts with a bare row for each node, and adds the columns that the step asks for.
 fn board(context: BoardContext<'_>) -> Board {
     let keys = Vec::from_iter(context.keys());
     let cleared_by =
         if context.is_in_course { ClearedBy::AnyClient } else { ClearedBy::SameClient };
-    let cluster =
+    let mut cluster =
         model::cluster(context.session, context.cluster, &keys, cleared_by).unwrap_or_default();
+    cluster.written_values = color_order(context, &cluster.written_values);
     let timestamps = shown_values(&cluster).map(|value| value.timestamp);
     let table = Table {
         context,

@@ -93,7 +93,7 @@ fn board(context: BoardContext<'_>) -> Board {
     let mut board = Board {
         corner: corner.to_owned(),
         headings,
-        footer: verdict(context, &group, &replicas)
+        footer: verdict(context, &group, &replicas, &members)
             .map_or_else(|| legend(context, &rows, &group), |tile| vec![tile]),
         rows,
         colors: name_colors(&group, has_terms),
@@ -125,9 +125,7 @@ fn board(context: BoardContext<'_>) -> Board {
 
 /// On request, the heading of a column counts the disks that hold the newest leader's entry.
 fn index_heading(context: BoardContext<'_>, rows: &[Row<'_>], index: u64) -> Tile {
-    let leader =
-        rows.iter().filter(|row| row.replica.is_leader()).max_by_key(|row| row.replica.term);
-    let entry = leader.and_then(|leader| leader.details.entries.get(&index));
+    let entry = newest_leader(rows).and_then(|leader| leader.details.entries.get(&index));
     let Some(entry) = entry.filter(|_| context.has_part(&format!("copies {index}"))) else {
         return Tile::new("", index.to_string());
     };
@@ -232,10 +230,12 @@ fn verdict(
     context: BoardContext<'_>,
     group: &GroupCloseup,
     replicas: &[ReplicaView],
+    rows: &[Row<'_>],
 ) -> Option<Tile> {
     let violation = match group.lost_entry {
         Some(index) => {
-            Some(format!("Entry {index} was committed, but the new leader does not have it."))
+            let entry = name_lost_entry(rows, index).unwrap_or_else(|| format!("Entry {index}"));
+            Some(format!("{entry} was committed, but the new leader does not have it."))
         }
         None => group.has_lost_write.then(|| "An acknowledged write has been lost.".to_owned()),
     };
@@ -248,6 +248,26 @@ fn verdict(
             majority::explain(context.session, context.snapshot, replicas, context.cluster);
         Tile::new(status.class, format!("{}. {}", status.headline, status.count)).highlight(true)
     })
+}
+
+/// Names the latest visible entry, from `first_lost` on, that a replica has committed and the newest
+/// leader lacks. The leader may hold another entry at that index, so the name includes the command.
+fn name_lost_entry(rows: &[Row<'_>], first_lost: u64) -> Option<String> {
+    let leader = newest_leader(rows)?;
+    let committed = rows.iter().flat_map(|row| {
+        let commit_index = row.replica.commit_index;
+        row.details.entries.range(first_lost..).filter(move |(index, _)| **index <= commit_index)
+    });
+    let lost = committed.filter(|(index, entry)| {
+        leader.details.entries.get(*index).is_none_or(|own| own.term != entry.term)
+    });
+    let (index, entry) = lost.max_by_key(|(index, _)| **index)?;
+    Some(format!("Entry {index}, “{}”,", entry.label))
+}
+
+/// A deposed leader may not know that it has been replaced, so the highest term decides.
+fn newest_leader<'a>(rows: &[Row<'a>]) -> Option<Row<'a>> {
+    rows.iter().copied().filter(|row| row.replica.is_leader()).max_by_key(|row| row.replica.term)
 }
 
 /// Explains only the marks that are on screen.

@@ -92,8 +92,11 @@ fn shows(player: Player, part: &str) -> bool {
 /// Whether to draw `part` of the bookkeeping of serializable snapshot isolation. The parts accompany
 /// the precedence graph, but only at the level that keeps them, and a lesson may hide each.
 fn shows_ssi_part(player: Player, db: &DatabaseView, part: &str) -> bool {
-    let uses_ssi = db.isolation == IsolationView { product: "postgres", level: "serializable" };
-    uses_ssi && shows(player, "graph") && !is_hidden(&player.text.read(), part)
+    uses_ssi(db) && shows(player, "graph") && !is_hidden(&player.text.read(), part)
+}
+
+fn uses_ssi(db: &DatabaseView) -> bool {
+    db.isolation == IsolationView { product: "postgres", level: "serializable" }
 }
 
 fn name_colors(db: &DatabaseView) -> BTreeMap<String, String> {
@@ -238,6 +241,22 @@ mod tests {
     fn serial_transactions_miss_nothing() {
         let db = run("repeatable-read", "a: read x\na: commit\nb: write x = 0");
         assert!(arrows::missed_writes(&db, &[0, 1, 2]).is_empty());
+    }
+
+    #[test]
+    fn a_serial_order_follows_the_arrows_once_all_have_finished() {
+        let order = |steps: &str| precedence::serial_order(&run("repeatable-read", steps));
+        let missed = "a: write x = 0\nb: read x\na: commit";
+        assert_eq!(order(missed), None);
+        assert_eq!(order(&format!("{missed}\nb: commit")), Some(vec![1, 0]));
+        assert_eq!(order(&format!("{SKEW}a: commit\nb: commit")), None);
+    }
+
+    #[test]
+    fn the_abort_of_a_pivot_names_both_dependencies() {
+        let steps = "a: read x\nb: read y\nb: write x = 0\nc: write y = 0\nc: commit\nb: commit";
+        let reason = verdict::verdict(&run("serializable", steps)).unwrap().reason;
+        assert_eq!(reason, "A missed B's write, and B missed C's.");
     }
 
     #[test]

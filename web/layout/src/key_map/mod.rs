@@ -289,7 +289,7 @@ fn draw_diagram_and_cards(scene: &mut Scene, subject: Subject<'_>, body: Rect) -
     };
     match &subject.map.scheme {
         Scheme::Ring(_) if subject.is_highlighted("line") => {
-            hash_line::draw(scene, subject, diagram)
+            hash_line::draw(scene, subject, diagram);
         }
         Scheme::Ring(tokens) => hash_ring::draw(scene, subject, tokens, diagram),
         Scheme::Directory(tenants) => tables::draw_directory(scene, subject, tenants, diagram),

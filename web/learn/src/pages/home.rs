@@ -129,7 +129,14 @@ fn progress_tag(first_step: Step) -> Option<impl IntoView> {
     } else {
         format!("{done} of {total} steps")
     };
-    Some(view! { <span class="learn-tag" class:good=is_unaided>{text}</span> })
+    // The last task alone completes a document, so earlier ones may have been skipped.
+    let is_open_task = |step: &Step| step.section().task().is_some() && !progress.is_done(*step);
+    let remainder = match first_step.siblings().filter(is_open_task).count() {
+        count if count == 0 || !is_complete => String::new(),
+        1 => ", 1 task skipped".to_owned(),
+        count => format!(", {count} tasks skipped"),
+    };
+    Some(view! { <span class="learn-tag" class:good=is_unaided>{text}{remainder}</span> })
 }
 
 /// Links to the lessons that a document builds on, or nothing if it requires none.

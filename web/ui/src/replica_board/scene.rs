@@ -329,7 +329,7 @@ fn with_faults(
         PowerState::Down => card.notes.insert(0, Tile::new("fault", "crashed")),
         PowerState::Paused => card.notes.push(Tile::new("waiting", "paused")),
         PowerState::Up if is_cut_off => {
-            card.notes.push(Tile::new("waiting", cut_off_note(context, state)))
+            card.notes.push(Tile::new("waiting", cut_off_note(context, state)));
         }
         PowerState::Up => {}
     }

@@ -10,6 +10,7 @@ use shardlab_lab_commit::sequence::SequenceView;
 use shardlab_layout::picture::model::Node;
 use shardlab_ui::closeup::marks::machine_buttons;
 use shardlab_ui::player::Player;
+use shardlab_ui::views::display::short_name;
 
 use super::machines::hue;
 use crate::heads::groups;
@@ -23,14 +24,17 @@ pub(super) struct Actor {
     color: String,
     /// The position of the lifeline, in percent of the diagram's width.
     left: f64,
+    is_observer: bool,
 }
 
-/// The heads of a diagram that is laid out for `width`.
+/// The heads of a diagram that is laid out for `width`. An `observer` cannot see the faults of
+/// other machines, so their heads then show none.
 pub(super) fn model(
     bank: &BankView,
     nodes: &[Node],
     sequence: &SequenceView,
     width: f64,
+    observer: Option<&str>,
 ) -> Vec<Actor> {
     let columns = Columns::new(sequence.lifelines.len(), width);
     let actors = sequence.lifelines.iter().enumerate().filter_map(|(column, lifeline)| {
@@ -50,7 +54,12 @@ pub(super) fn model(
             // The heading already gives the outcome, and "client 1 failed" would read as a crash.
             node.warning = None;
         }
+        let is_observer = observer == Some(short_name(&node.name));
+        if observer.is_some() && !is_observer {
+            node = Node { is_down: false, is_cut_off: false, warning: None, ..node };
+        }
         Some(Actor {
+            is_observer,
             node,
             pictogram,
             color: shard.map_or_else(|| "var(--text-secondary)".to_owned(), |index| hue(index + 1)),
@@ -70,6 +79,7 @@ fn group_leader<'n>(bank: &BankView, nodes: &'n [Node], member: &Node) -> Option
 pub(super) fn head(player: Player, actor: ReadSignal<Actor>) -> AnyView {
     view! {
         <div class="bank-actor" class:down=move || actor.read().node.is_down
+            class:observer=move || actor.read().is_observer
             style:left=move || format!("{:.2}%", actor.read().left)
             style=("--hue", move || actor.read().color.clone())
             style=("--actor", move || format!("var(--pictogram-{})", actor.read().pictogram))

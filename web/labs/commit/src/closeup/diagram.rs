@@ -22,7 +22,7 @@ use shardlab_ui::views::figure;
 use shardlab_ui::widgets::measure::use_element_size;
 use shardlab_ui::widgets::transient_list::{positional_list, transient_list};
 
-use super::{Scene, actors, labels, phases, saga};
+use super::{Scene, actors, labels, phases, saga, viewpoint};
 use crate::heads::idle_sequence;
 use crate::sequence::{
     Columns, Drawing, FlightProgress, HEAD_HEIGHT, newest_part, without_pending_retries,
@@ -45,7 +45,7 @@ struct Hotspot {
 }
 
 pub(super) fn diagram(scene: Scene) -> AnyView {
-    let Scene { player, bank, nodes, shows_logs, .. } = scene;
+    let Scene { player, bank, nodes, shows_logs, observer, .. } = scene;
     let container = NodeRef::<html::Div>::new();
     let measured = use_element_size(container);
     let size = Memo::new(move |_| layout_size(measured.get()));
@@ -54,7 +54,13 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
         let events = events(scene)?;
         Some(if uses_run_clock { counted_from_start_of_run(player, events) } else { events })
     });
-    let events = Memo::new(move |_| all_events.get().map(without_pending_retries));
+    let events = Memo::new(move |_| {
+        let mut events = without_pending_retries(all_events.get()?);
+        if let Some(observer) = observer.get() {
+            viewpoint::restrict(&mut events, &observer);
+        }
+        Some(events)
+    });
     publish_message_labels(scene.cluster, move || {
         let rows = all_events.get().into_iter().flat_map(|events| events.rows);
         let messages = rows.filter(|row| matches!(row.kind, RowKind::Message { .. }));
@@ -72,7 +78,9 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
     });
     let layers = move || {
         let events = events.get()?;
-        let layers = split_layers(drawing.get(), |index| is_past(player, &events, index));
+        let fades_past = observer.read().is_none();
+        let layers =
+            split_layers(drawing.get(), |index| fades_past && is_past(player, &events, index));
         Some(view! {
             {figure::shapes(layers.lifelines)}
             <g class="past">{figure::shapes(layers.past)}</g>
@@ -81,7 +89,7 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
     };
     let heads = move || match (bank.get(), nodes.get(), events.get()) {
         (Some(bank), nodes, Some(events)) => {
-            actors::model(&bank, &nodes, &events, size.get().width)
+            actors::model(&bank, &nodes, &events, size.get().width, observer.get().as_deref())
         }
         _ => Vec::new(),
     };

@@ -17,6 +17,12 @@ pub(super) fn adapt(sequence: &mut SequenceView, details: &BankDetails, shows_lo
     for row in sequence.rows.iter_mut().filter(|row| row.elapsed.0 > MICROS_PER_MILLI) {
         row.elapsed.0 -= row.elapsed.0 % MICROS_PER_MILLI;
     }
+    // A participant is in doubt from its vote on, although the lab reports it only after a timeout.
+    for row in &mut sequence.rows {
+        if matches!(row.kind, RowKind::Step { lock: Some(LockChange::InDoubt), .. }) {
+            row.label = "still in doubt".into();
+        }
+    }
     merge_one_phase_commit(sequence);
     if !shows_logs {
         sequence.rows.retain(|row| row.subject != Subject::LogWrite);

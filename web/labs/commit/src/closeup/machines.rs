@@ -104,7 +104,7 @@ fn is_share(bank: &BankView, account: &AccountView) -> bool {
 }
 
 pub(super) fn cards(scene: Scene) -> AnyView {
-    let Scene { player, bank, details, nodes, names, .. } = scene;
+    let Scene { bank, details, nodes, names, .. } = scene;
     let cards = move || {
         let Some(bank) = bank.get() else { return Vec::new() };
         model(&bank, &details.read(), &nodes.read(), &names.read(), &scene.audit.read())
@@ -113,7 +113,7 @@ pub(super) fn cards(scene: Scene) -> AnyView {
         let omitted = bank.read().as_ref()?.shards.len().saturating_sub(MAX_SHARDS);
         (omitted > 0).then(|| format!("+ {omitted} more"))
     };
-    view! { <div class="bank-cards">{positional_list(cards, move |state| card(player, state))}{more}</div> }.into_any()
+    view! { <div class="bank-cards">{positional_list(cards, move |state| card(scene, state))}{more}</div> }.into_any()
 }
 
 /// The cards of the coordinator and other services, followed by those of the first shards.
@@ -215,13 +215,14 @@ fn overwrite(bank: &BankView, details: &BankDetails, account: &AccountView) -> O
     })
 }
 
-fn card(player: Player, card: ReadSignal<Card>) -> AnyView {
+fn card(Scene { player, observer, .. }: Scene, card: ReadSignal<Card>) -> AnyView {
     let is_highlighted = move || {
         card.read().shard.is_some_and(|shard| player.is_highlighted(&Target::Shard(shard as u64)))
     };
     let color = move || card.read().shard.map_or_else(|| "var(--text-secondary)".to_owned(), hue);
     view! {
         <div class="closeup-card bank-card" style=("--hue", color) data-evidence=is_highlighted
+            class:observer=move || observer.get().is_some_and(|name| name == card.read().name)
             class:bank-service=move || card.read().shard.is_none()
             class:down=move || card.read().replicas.iter().all(|node| node.is_down)
         >
@@ -293,7 +294,7 @@ fn balance(
         let state = match account.locked_for {
             _ if *is_down => "in the log only",
             None => "not locked",
-            Some(_) if account.in_doubt => "locked in doubt",
+            Some(_) if account.in_doubt => "still locked",
             Some(_) => "locked",
         };
         let pictogram =

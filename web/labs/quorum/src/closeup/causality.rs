@@ -73,7 +73,7 @@ struct Layout<'a> {
     clients: Vec<NodeId>,
     history: CausalHistory,
     clock: Option<Clock>,
-    /// The order of the first writes, which decides the color of each value.
+    /// The position of a value in this list decides its color.
     written_values: Vec<String>,
 }
 
@@ -92,7 +92,8 @@ impl<'a> Layout<'a> {
             context.always_shows("versions").then_some(Clock::Vector)
         };
         let history = CausalHistory::scan(session, cluster, &clients, SETUP_END_MICROS);
-        Some(Self { context, clients, history, clock, written_values: closeup.written_values })
+        let written_values = super::color_order(context, &closeup.written_values);
+        Some(Self { context, clients, history, clock, written_values })
     }
 
     /// The store has a lane only if it decides by the times that are shown.
@@ -122,7 +123,10 @@ impl<'a> Layout<'a> {
             }
             if let Some(written) = operation.written.as_ref().filter(|_| self.has_store_lane()) {
                 let in_store = Position { slot: index, lane: self.clients.len() };
-                let tile = self.kept(written, operation.result.as_deref());
+                let mut tile = self.kept(written, operation.result.as_deref());
+                if self.clock == Some(Clock::Vector) {
+                    tile.parts.push(self.comparison(index, written));
+                }
                 let tile = tile.highlight(self.is_highlighted("kept", index));
                 diagram.cards.push(EventCard { position: in_store, tile, is_dimmed });
                 diagram.links.push(Link { from: position, to: in_store, look: "guide" });
@@ -199,14 +203,22 @@ impl<'a> Layout<'a> {
             .highlight(self.is_highlighted("event", index))
     }
 
-    /// A Lamport time with its calculation, such as `max(1, 3) + 1`.
+    /// A Lamport time with its calculation, such as `max(1, 3) + 1`, in which the client's own
+    /// counter comes first. A read has no time until its answer arrives.
     fn lamport_time(&self, index: usize, operation: &CausalOperation) -> Tile {
-        let times = operation.causes.iter().map(|cause| self.history.lamport_time(*cause));
-        let times = Vec::from_iter(times.map(|time| time.to_string()));
-        let calculation = match times.as_slice() {
-            [] => "0 + 1".to_owned(),
-            [only] => format!("{only} + 1"),
-            several => format!("max({}) + 1", several.join(", ")),
+        if operation.values().is_none() {
+            return Tile::new("lamport", "?");
+        }
+        let latest_cause = |is_own: bool| {
+            let causes = operation.causes.iter().filter(|cause| {
+                (self.history.operations[**cause].client == operation.client) == is_own
+            });
+            causes.map(|cause| self.history.lamport_time(*cause)).max()
+        };
+        let own = latest_cause(/* is_own */ true).unwrap_or(0);
+        let calculation = match latest_cause(/* is_own */ false) {
+            Some(received) => format!("max({own}, {received}) + 1"),
+            None => format!("{own} + 1"),
         };
         Tile::new("lamport", self.history.lamport_time(index).to_string()).caption(calculation)
     }
@@ -223,6 +235,32 @@ impl<'a> Layout<'a> {
             self.in_client_hue(*writer, Tile::new(look, count.to_string()).caption(name))
         });
         Tile { parts: counters.collect(), ..Tile::new("vector", "") }
+    }
+
+    /// The vectors that the store compares at a write: the new one above those that it held. Once it
+    /// has decided, the replaced values and the highest counter of each writer are marked.
+    fn comparison(&self, index: usize, written: &VersionedValue) -> Tile {
+        let operations = &self.history.operations;
+        let previous_write = operations[..index].iter().rfind(|other| other.written.is_some());
+        let held = previous_write.and_then(|write| write.result.as_deref()).unwrap_or_default();
+        let values = Vec::from_iter(std::iter::once(written).chain(held));
+        let kept = operations[index].result.as_deref();
+        let rows = values.iter().map(|&value| {
+            let counters = self.clients.iter().map(|writer| {
+                let count_of = |version: &VersionedValue| version.counter(*writer).unwrap_or(0);
+                let count = count_of(value);
+                let lower_count = values.iter().filter(|rival| count_of(rival) < count).count();
+                let is_ahead = kept.is_some() && !held.is_empty() && lower_count == held.len();
+                let look = if is_ahead { "count leading" } else { "count" };
+                let name = self.context.display_name(*writer);
+                self.in_client_hue(*writer, Tile::new(look, count.to_string()).caption(name))
+            });
+            let chip = self.chips(Some(std::slice::from_ref(value)));
+            let is_replaced = kept.is_some_and(|kept| !kept.contains(value));
+            let look = if is_replaced { "version replaced" } else { "version" };
+            Tile { parts: std::iter::once(chip).chain(counters).collect(), ..Tile::new(look, "") }
+        });
+        Tile { parts: rows.collect(), ..Tile::new("comparison", "") }
     }
 
     /// The contents of the store after a write, with a warning unless the write replaced them all.

@@ -95,12 +95,16 @@ fn voter_list(row: Row<'_>, title: &str, voters: &[NodeId]) -> Tile {
         let look = if is_available(*voter) { "voter" } else { "voter unreachable" };
         Tile::new(look, context.name(*voter))
     };
+    let list = Tile { parts: voters.iter().map(chip).collect(), ..Tile::new("list", title) };
+    // The tally would give away a prediction, so a lesson may keep it for the highlighted lists.
+    if context.hides("tallies") && !row.has_part("voters") {
+        return list;
+    }
     let available = voters.iter().filter(|voter| is_available(**voter)).count();
     let is_split = voters.iter().any(|voter| !context.are_connected([row.replica.id, *voter]));
     let condition = if is_split { "on this side" } else { "up" };
     let majority = voters.len() / 2 + 1;
-    Tile { parts: voters.iter().map(chip).collect(), ..Tile::new("list", title) }
-        .caption(format!("{available} {condition}, {majority}\u{a0}needed"))
+    list.caption(format!("{available} {condition}, {majority}\u{a0}needed"))
 }
 
 /// The latest applied request of each client, by which the replica recognizes a retry.

@@ -3,12 +3,11 @@
 
 use shardlab_ui::replica_board::{Board, Tile};
 
-use super::{Row, term_hue};
+use super::{Row, newest_leader, term_hue};
 
 /// Adds the columns, unless there is no leader or its log lacks a visible entry at `index`.
 pub(super) fn draw(board: &mut Board, rows: &[Row<'_>], index: u64) {
-    let leaders = rows.iter().filter(|row| row.replica.is_leader());
-    let Some(leader) = leaders.max_by_key(|row| row.replica.term) else { return };
+    let Some(leader) = newest_leader(rows) else { return };
     let Some(entry) = leader.details.entries.get(&index) else { return };
     let leader_name = leader.context.name(leader.replica.id);
     board.headings.push(Tile::new("strong majority", format!("Has entry {index}")));

@@ -12,6 +12,7 @@ use shardlab_lab_shards::closeup::{
 };
 use shardlab_layout::unit;
 use shardlab_ui::closeup::marks::{highlights_part, node_chip};
+use shardlab_ui::player::session::PowerState;
 use shardlab_ui::player::{Player, Target};
 use shardlab_ui::views::display::short_name;
 
@@ -34,11 +35,11 @@ fn controller_card(player: Player, store: &StoreCloseup, style: Style) -> Option
             shard_map(player, store, &store.map, "Shard map", "map", style)
         }
     };
-    let nodes = store.controllers.iter().map(|node| node_chip(player, node));
     let pending_move = store.pending_move.as_ref().map(|pending| {
         let text = format!("move shard {} to {}", pending.shard, pending.to);
         view! {
             <div class="kv-request" data-evidence=highlights_part(player, "request operator")>
+                <b data-pictogram="person">"Operator: "</b>
                 <code style=("--hue", shard_color(pending.shard))>{text}</code>
                 " "<span data-tone="waiting">"not committed"</span>
             </div>
@@ -48,13 +49,32 @@ fn controller_card(player: Player, store: &StoreCloseup, style: Style) -> Option
     let card = view! {
         <div class="kv-actor">
             <div class="kv-figure" data-pictogram="map" data-evidence=highlights_part(player, "controller")>
-                <b>{style.words.controller()}</b><div>{nodes.collect_view()}</div>
+                <b>{style.words.controller()}</b>{controller_machines(player, &store.controllers)}
             </div>
             {pending_move}
             {map}
         </div>
     };
     Some(card.into_any())
+}
+
+/// A replicated controller has a tile for each machine, and a count of those that are running.
+fn controller_machines(player: Player, machines: &[String]) -> AnyView {
+    let chips = machines.iter().map(|machine| node_chip(player, machine)).collect_view();
+    let total = machines.len();
+    if total <= 1 {
+        return view! { <div>{chips}</div> }.into_any();
+    }
+    let running = player.snapshot.with(|snapshot| {
+        let members = snapshot.nodes.iter().filter(|node| machines.contains(&node.name));
+        members.filter(|node| matches!(node.power, PowerState::Up)).count()
+    });
+    let tone = if running > total / 2 { "plain" } else { "fault" };
+    view! {
+        <div class="kv-controllers">{chips}</div>
+        <small data-tone=tone>{format!("{running} of {total} running")}</small>
+    }
+    .into_any()
 }
 
 /// Each recent version exactly as it was published, beside the groups that have reached it.

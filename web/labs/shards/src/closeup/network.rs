@@ -8,7 +8,7 @@ use shardlab_lab_shards::closeup::{Endpoint, StoreCloseup, TravellingMessage};
 use shardlab_layout::chord::transit_fraction;
 use shardlab_layout::point::Point;
 use shardlab_ui::closeup::marks::highlights_part;
-use shardlab_ui::player::session::MessageClass;
+use shardlab_ui::player::session::{MessageClass, Snapshot};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::transient_list::transient_list;
 
@@ -17,6 +17,8 @@ use super::{groups, shard_color};
 
 /// The height of both control points, which keeps a route within one row near that row.
 const BEND_Y: f64 = 50.0;
+/// The share of a link's length at which a cut is marked. Messages between groups pass below it.
+const CUT_POSITION: f64 = 0.3;
 
 /// A cubic Bézier curve that meets both cards at a right angle.
 #[derive(Clone, Copy, PartialEq)]
@@ -144,11 +146,53 @@ fn cached_routes(player: Player, store: &StoreCloseup, style: Style) -> AnyView 
     .into_any()
 }
 
+/// Whether a partition separates each of the `machines` from every machine of the controller.
+fn is_cut_off(snapshot: &Snapshot, machines: &[String], controllers: &[String]) -> bool {
+    let ids = |names: &[String]| {
+        let nodes = snapshot.nodes.iter().filter(|node| names.contains(&node.name));
+        Vec::from_iter(nodes.map(|node| node.id))
+    };
+    let controllers = ids(controllers);
+    ids(machines).into_iter().all(|machine| {
+        controllers.iter().all(|&controller| {
+            snapshot.partitions.iter().any(|partition| partition.separates([machine, controller]))
+        })
+    })
+}
+
+/// The links over which the groups learn of new maps. A partition may cut such a link although the
+/// groups still reach each other, which a mark on the machine alone would not show.
+fn controller_links(player: Player, store: &StoreCloseup, style: Style) -> AnyView {
+    let from = anchor(Endpoint::Controller, store, style);
+    let links = store.groups.iter().enumerate().map(|(index, group)| {
+        let route = Route { from, to: anchor(Endpoint::Group(index), store, style) };
+        let is_cut = player
+            .snapshot
+            .with(|snapshot| is_cut_off(snapshot, &group.machines, &store.controllers));
+        let Point { x, y } = route.at(CUT_POSITION);
+        let mark = is_cut.then(|| {
+            view! { <b style:left=format!("{x:.2}%") style:top=format!("{y:.2}%")>"✕ link cut"</b> }
+        });
+        view! {
+            <div class="kv-link" class:kv-link-cut=is_cut>
+                <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
+                    <path d=route.path()></path>
+                </svg>
+                {mark}
+            </div>
+        }
+        .into_any()
+    });
+    links.collect_view().into_any()
+}
+
 /// The gap between the rows, with its messages.
 pub(super) fn band(player: Player, store: Memo<StoreCloseup>, style: Style) -> AnyView {
     let chips = chips(player, store, style, /* is_lane */ false);
-    let routes = move || {
-        (style.maps == MapStyle::Hidden).then(|| cached_routes(player, &store.read(), style))
+    let routes = move || match style.maps {
+        MapStyle::Hidden => Some(cached_routes(player, &store.read(), style)),
+        MapStyle::History => Some(controller_links(player, &store.read(), style)),
+        MapStyle::Small | MapStyle::Large => None,
     };
     view! { <div class="kv-network">{routes}{chips}</div> }.into_any()
 }

@@ -12,7 +12,7 @@ use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::transient_list::positional_list;
 
 use super::grid::{grid, grids, hue};
-use super::{Closeup, nodes, roles, waits};
+use super::{Closeup, merge, nodes, roles, waits};
 
 /// The gateway, with its reasons for asking the shards that it has.
 pub(super) fn card(closeup: Closeup, cluster: usize) -> AnyView {
@@ -34,12 +34,13 @@ pub(super) fn card(closeup: Closeup, cluster: usize) -> AnyView {
     };
     view! {
         <div class="closeup-card rows-gateway" role="group" aria-label=title
-            data-evidence=move || closeup.highlights("gateway") || closeup.highlights("map")>
+            data-evidence=move || ["gateway", "map", "merge"].iter().any(|part| closeup.highlights(part))>
             <div class="rows-card-title">
                 <b data-pictogram="router">{title}</b>
                 {nodes::buttons(player, move || model.read().gateways.clone())}
             </div>
             <div class="rows-routes">{routes}</div>
+            {merge::working(closeup)}
             {waits::chart(closeup, cluster)}
             <div class="rows-tally" data-evidence=move || closeup.highlights("tally")>{tally}</div>
         </div>

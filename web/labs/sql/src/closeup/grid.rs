@@ -91,10 +91,12 @@ pub(super) fn row(closeup: Closeup, columns: &[ColumnLabel], row: &GridRow) -> A
         RowState::Imported => ("imported", Some("copy, not yet in use".to_owned())),
     };
     let cells = columns.iter().zip(&row.cells).map(|(column, text)| {
+        let strip = sketch::in_cell(column, text)
+            .map(|registers| closeup.model.with(|model| sketch::strip(model, &registers)));
         view! {
-            <span role="cell" class:rows-key=column.is_shard_key
+            <span role="cell" data-column=column.name.clone() class:rows-key=column.is_shard_key
                 class:rows-marked=highlights_column(closeup, column)>
-                {sketch::strip(column, text).unwrap_or_else(|| text.clone().into_any())}
+                {strip.unwrap_or_else(|| text.clone().into_any())}
             </span>
         }
     });

@@ -15,6 +15,7 @@ mod gateway;
 pub(crate) mod grid;
 mod indexes;
 mod keys;
+mod merge;
 mod nodes;
 mod roles;
 mod shard;
@@ -84,6 +85,7 @@ fn rows_picture(player: Player, cluster: usize) -> AnyView {
         });
         let mut model = closeup_view(session, cluster, client.as_deref()).unwrap_or_default();
         omit_repeated_replies(player, &mut model);
+        mark_missing_replies(&mut model);
         indexes::arrange(&mut model);
         model
     });
@@ -152,6 +154,18 @@ fn omit_repeated_replies(player: Player, model: &mut CloseupView) {
     for shard in &mut model.shards {
         if !highlights_part(player, &format!("replies {}", shard.id)) {
             shard.traffic.replies.clear();
+        }
+    }
+}
+
+/// A statement that has ended, for example by timing out, no longer waits for a silent shard.
+fn mark_missing_replies(model: &mut CloseupView) {
+    if model.statement.as_ref().is_none_or(|statement| statement.answer.is_none()) {
+        return;
+    }
+    for shard in &mut model.shards {
+        if shard.traffic.status.as_deref() == Some("no reply yet") {
+            shard.traffic.status = Some("no reply".to_owned());
         }
     }
 }

@@ -62,9 +62,9 @@ pub(super) fn exchanges<'s>(
 }
 
 impl Request<'_> {
-    /// The client's name, without the suffix that places it in a region.
+    /// The client's name, without the remark and the region of a name such as `ann_before-eu`.
     pub(super) fn name(&self) -> String {
-        capitalize(self.latest.client.split('-').next().unwrap_or_default())
+        capitalize(self.latest.client.split(['-', '_']).next().unwrap_or_default())
     }
 
     /// The color of the client's rows. A client such as `desk` owns none, and must not borrow the

@@ -17,6 +17,7 @@
 //! `docs/course/diagrams.md` describes the diagrams for authors.
 
 mod clients;
+mod continents;
 mod failover;
 mod index_build;
 mod regions;
@@ -27,7 +28,8 @@ use std::collections::BTreeSet;
 use leptos::prelude::*;
 use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, RowState, closeup_view, person_color};
 use shardlab_lab_sql::inspect::journal::Journal;
-use shardlab_lab_sql::inspect::region_latency;
+use shardlab_lab_sql::inspect::{RegionMapView, region_latency};
+use shardlab_lab_sql::view_model::region_map;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::closeup::{CloseupOptions, publish_message_labels, publish_name_colors};
 use shardlab_ui::player::session::Session;
@@ -61,7 +63,7 @@ impl Mechanism {
     }
 
     /// Whether the diagram would tell the truth about the run at the moment `now`.
-    fn fits(self, journal: &Journal, stored: &CloseupView, now: u64) -> bool {
+    fn fits(self, journal: &Journal, stored: &CloseupView, has_continents: bool, now: u64) -> bool {
         // Before the set-up, there is nothing to misrepresent.
         let set_up_at = journal.statements.first().and_then(|first| first.ended_at);
         if set_up_at.is_none_or(|moment| now < moment) {
@@ -71,6 +73,7 @@ impl Mechanism {
             Self::Failover => failover::fits(journal, stored, now),
             Self::Resharding => resharding::fits(journal, stored),
             Self::IndexBuild => index_build::fits(journal, stored),
+            Self::Regions if has_continents => continents::fits(journal, stored),
             Self::Regions => regions::fits(journal, stored),
         };
         fits && stored.omitted_shards == 0
@@ -175,13 +178,22 @@ fn diagram_if_it_fits(player: Player, cluster: usize, mechanism: Mechanism) -> A
     let journal = player.watch_whole_run(move |session| Journal::of(session, cluster));
     let stored = player.watch_sampled(move |session| stored_rows(session, cluster));
     let sampled_at = player.watch_sampled(|session| session.now().0);
+    let continent_map = Memo::new(move |_| {
+        sampled_at.track();
+        stored.track();
+        let map = player.read(|session| region_map(session, cluster))?;
+        (map.regions.len() == continents::REGIONS).then_some(map)
+    });
     let fits = Memo::new(move |_| {
+        let has_continents = continent_map.read().is_some();
         let (journal, stored, now) = (journal.read(), stored.read(), sampled_at.get());
-        journal.as_ref().is_some_and(|journal| mechanism.fits(journal, &stored, now))
+        journal
+            .as_ref()
+            .is_some_and(|journal| mechanism.fits(journal, &stored, has_continents, now))
     });
     let choose = move || {
         if fits.get() {
-            return untrack(|| diagram(player, cluster, mechanism, journal, stored));
+            return untrack(|| diagram(player, cluster, mechanism, journal, stored, continent_map));
         }
         let rows = untrack(|| crate::closeup::picture(player, cluster));
         view! { {rows}<p class="diagram-unfit">"The diagram does not fit this run, so its rows are shown."</p> }
@@ -207,6 +219,7 @@ fn diagram(
     mechanism: Mechanism,
     journal: Memo<Option<Journal>>,
     stored: Memo<CloseupView>,
+    continent_map: Memo<Option<RegionMapView>>,
 ) -> AnyView {
     let facts = Memo::new(move |_| journal.read().as_ref().map(Facts::of).unwrap_or_default());
     let latency =
@@ -235,7 +248,10 @@ fn diagram(
             Mechanism::Failover => failover::draw(scene),
             Mechanism::Resharding => resharding::draw(scene),
             Mechanism::IndexBuild => index_build::draw(scene),
-            Mechanism::Regions => regions::draw(scene, latency.get()),
+            Mechanism::Regions => match &*continent_map.read() {
+                Some(map) => continents::draw(scene, map),
+                None => regions::draw(scene, latency.get()),
+            },
         })
     };
     draw.into_any()

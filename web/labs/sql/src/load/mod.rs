@@ -66,6 +66,11 @@ pub(crate) fn picture(player: Player, cluster: usize) -> AnyView {
 fn key_ranges(session: &Session, cluster: usize) -> BTreeMap<String, String> {
     let mut ranges = BTreeMap::new();
     let Some(view) = view_model::cluster(session, cluster) else { return ranges };
+    // A part may create a table of its own, such as a consumer's cursor, which a reader never sees.
+    let mut ranged = view.tables.iter().filter(|table| has_ranges(&table.sharding));
+    if !ranged.all(|table| session.text().contains(table.name.as_str())) {
+        return ranges;
+    }
     for group in &view.groups {
         let [shard] = group.shards[..] else { continue };
         let Some(shard) = view.shards.get(shard) else { continue };
@@ -75,6 +80,11 @@ fn key_ranges(session: &Session, cluster: usize) -> BTreeMap<String, String> {
         }
     }
     ranges
+}
+
+/// Whether a sharding rule, such as `by range of id`, assigns ranges or lists of keys to shards.
+fn has_ranges(rule: &str) -> bool {
+    rule.starts_with("by range") || rule.starts_with("by list")
 }
 
 /// The bound in microseconds of an expectation such as `p99 < 150ms`. An expectation about one

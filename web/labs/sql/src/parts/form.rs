@@ -64,7 +64,9 @@ impl Editor {
     pub(crate) fn submit(self, edit: impl FnOnce(&str) -> Result<String, String>) -> bool {
         if let Some(draft) = self.draft {
             let edited = edit(&draft.text.get_untracked());
-            return self.accept(edited.and_then(|text| draft.submit.run(text))).is_some();
+            let submitted = edited.and_then(|text| draft.submit.run(text));
+            let reason = |message: String| shardlab_builder::without_quotation(&message).to_owned();
+            return self.accept(submitted.map_err(reason)).is_some();
         }
         let text = self.player.text.get_untracked();
         let labs = self.player.labs.simulation_registry;
@@ -173,8 +175,11 @@ fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Par
             focus(KIND_MENU_ID);
         }
     };
+    let name_editor = editor.with_own_feedback();
+    // A refused name must stay in its field, beside its error, when another option changes.
+    let name = Memo::new(move |_| part.get().name);
     let rename = move |event: web_sys::Event| {
-        editor.change(index, PartChange::Rename(&event_target_value(&event)));
+        name_editor.change(index, PartChange::Rename(&event_target_value(&event)));
     };
     let options = Options { editor, index, kind, part };
     view! {
@@ -190,8 +195,9 @@ fn section(editor: Editor, index: usize, kind: &'static PartKind, part: Memo<Par
             {editor.feedback()}
             <label class="builder-control part-option">
                 <span>{if is_named_after_table(kind) { "Table" } else { "Name" }}</span>
-                <input class="field" prop:value=move || part.get().name on:change=rename />
+                <input class="field" prop:value=move || name.get() on:change=rename />
             </label>
+            {name_editor.feedback()}
             {options.fields()}
         </div>
     }

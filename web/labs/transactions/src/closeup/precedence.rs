@@ -17,7 +17,7 @@ use shardlab_ui::player::Player;
 
 use super::arrows::missed_and_seen_writes;
 use super::statements::MAX_ROWS;
-use super::{cycle, shows_ssi_part};
+use super::{cycle, shows_ssi_part, uses_ssi, verdict};
 use crate::chart::hue;
 use crate::schedule::latest_steps;
 
@@ -56,8 +56,11 @@ pub(super) fn graph(player: Player, db: &DatabaseView) -> Option<AnyView> {
     let vertices = Vec::from_iter(corners.iter().enumerate().map(|(session, corner)| {
         vertex(player, db, session, *corner, shows_pivots && is_pivot(&edges, session))
     }));
-    let title =
-        if cycle.is_empty() { "Who must come before whom" } else { "A cycle: nobody can be first" };
+    let title = match serial_order(db) {
+        _ if !cycle.is_empty() => "A cycle: nobody can be first".into_any(),
+        Some(order) => order_title(db, &order),
+        None => "Who must come before whom".into_any(),
+    };
     let class = if cycle.is_empty() { "txn-precedence" } else { "txn-precedence fault" };
     Some(
         view! {
@@ -68,6 +71,62 @@ pub(super) fn graph(player: Player, db: &DatabaseView) -> Option<AnyView> {
         }
         .into_any(),
     )
+}
+
+/// The sessions that have committed, in an order in which every arrow points forward. `None` until
+/// all sessions have finished, and if there is no such order.
+pub(super) fn serial_order(db: &DatabaseView) -> Option<Vec<usize>> {
+    if verdict::anomaly(db).is_some() {
+        return None;
+    }
+    let mut unplaced = Vec::new();
+    for session in 0..db.sessions.len() {
+        match db.transactions[latest_transaction(db, session)?].status {
+            TransactionStatus::Open => return None,
+            TransactionStatus::Committed => unplaced.push(session),
+            TransactionStatus::Aborted => {}
+        }
+    }
+    let edges = edges(db);
+    let mut order = Vec::new();
+    while !unplaced.is_empty() {
+        let can_be_next = |session: &usize| {
+            let mut incoming = edges.iter().filter(|edge| edge.sessions[1] == *session);
+            incoming.all(|edge| !unplaced.contains(&edge.sessions[0]))
+        };
+        let next = unplaced.iter().position(can_be_next)?;
+        order.push(unplaced.remove(next));
+    }
+    (order.len() > 1).then_some(order)
+}
+
+fn order_title(db: &DatabaseView, order: &[usize]) -> AnyView {
+    let turns = Vec::from_iter(order.iter().map(|session| {
+        let name = capitalize(&db.sessions[*session]);
+        view! { " "<span class="txn-turn" style=("--hue", hue(*session))>{name}</span> }
+    }));
+    view! { "Serial order:"{turns} }.into_any()
+}
+
+/// Names the two consecutive read-write dependencies for which SSI has aborted `victim`, who is
+/// either the pivot or the reader before it. `None` unless they join three different sessions.
+pub(super) fn dangerous_structure(db: &DatabaseView, victim: usize) -> Option<String> {
+    if !uses_ssi(db) {
+        return None;
+    }
+    let missed = Vec::from_iter(edges(db).into_iter().filter(|edge| !edge.is_seen_write));
+    let mut chains = Vec::new();
+    for [reader, pivot] in missed.iter().map(|edge| edge.sessions) {
+        for [source, writer] in missed.iter().map(|edge| edge.sessions) {
+            if source == pivot && writer != reader {
+                chains.push([reader, pivot, writer]);
+            }
+        }
+    }
+    let as_pivot = chains.iter().find(|[_, pivot, _]| *pivot == victim);
+    let chain = as_pivot.or_else(|| chains.iter().find(|[reader, ..]| *reader == victim))?;
+    let [reader, pivot, writer] = chain.map(|session| capitalize(&db.sessions[session]));
+    Some(format!("{reader} missed {pivot}'s write, and {pivot} missed {writer}'s."))
 }
 
 fn latest_transaction(db: &DatabaseView, session: usize) -> Option<usize> {

@@ -13,6 +13,7 @@ use shardlab_lab_transactions::message::{StepError, StepResult};
 use shardlab_lab_transactions::verdict::{AnomalyFinding, Phenomenon};
 use shardlab_layout::wording::capitalize;
 
+use super::precedence;
 use crate::round::{self, Outcome};
 use crate::story;
 
@@ -95,18 +96,7 @@ pub(super) fn abort_reason(db: &DatabaseView, step: &SessionStepView) -> Option<
         StepError::ConcurrentUpdate(other) => {
             format!("It needed a row that {} had changed in the meantime.", capitalize(other))
         }
-        StepError::SerializationFailure if round::prevented_cycle(db).is_some() => {
-            "Each missed the other's write, so neither could have run first.".to_owned()
-        }
-        StepError::SerializationFailure => {
-            // The text quotes statements with their ones and zeros, which a roster does not show.
-            let conflict = step.conflict.text.as_deref().filter(|_| !story::is_roster(db));
-            let mut reason = capitalize(conflict.unwrap_or("it suspected a cycle"));
-            for name in &db.sessions {
-                reason = reason.replace(&format!(" {name}'s"), &format!(" {}'s", capitalize(name)));
-            }
-            format!("{reason}.")
-        }
+        StepError::SerializationFailure => serialization_reason(db, step),
         StepError::Wounded(other) => {
             format!("{}'s is older and needed its lock.", capitalize(other))
         }
@@ -115,6 +105,23 @@ pub(super) fn abort_reason(db: &DatabaseView, step: &SessionStepView) -> Option<
         }
         _ => return None,
     })
+}
+
+fn serialization_reason(db: &DatabaseView, step: &SessionStepView) -> String {
+    let cycle_length = round::prevented_cycle(db).map(|cycle| cycle.len());
+    if cycle_length == Some(2) {
+        return "Each missed the other's write, so neither could have run first.".to_owned();
+    }
+    if let Some(dependencies) = precedence::dangerous_structure(db, step.session) {
+        return dependencies;
+    }
+    // The text quotes statements with their ones and zeros, which a roster does not show.
+    let conflict = step.conflict.text.as_deref().filter(|_| !story::is_roster(db));
+    let mut reason = capitalize(conflict.unwrap_or("it suspected a cycle"));
+    for name in &db.sessions {
+        reason = reason.replace(&format!(" {name}'s"), &format!(" {}'s", capitalize(name)));
+    }
+    format!("{reason}.")
 }
 
 fn deadlock_reason(step: &SessionStepView) -> String {

@@ -10,8 +10,15 @@ use shardlab_builder::{Choice, ControlView, validate};
 use shardlab_course::{Design, DesignControl, Input, Resource, Task};
 use shardlab_ui::lab::PartDraft;
 use shardlab_ui::player::Player;
+use wasm_bindgen::JsCast;
+use web_sys::HtmlElement;
 
 use crate::prose::inline;
+
+/// Selects the text fields that are followed by an error. Menus and checkboxes are left out, because
+/// they return to their accepted value.
+const REFUSED_FIELDS: &str = ".learn-design label:has(+ .builder-feedback) \
+                              :is(input:not([type=checkbox]), textarea)";
 
 /// The current design, and the means to change it.
 #[derive(Clone, Copy)]
@@ -59,11 +66,26 @@ pub(super) fn editor(
     .into_any()
 }
 
+/// The first field whose text was refused, so that the design differs from what the form shows.
+/// Such a text is never part of the answer, and only the document holds it.
+pub(super) fn refused_field() -> Option<HtmlElement> {
+    document().query_selector(REFUSED_FIELDS).ok()??.dyn_into().ok()
+}
+
 /// The load on the machines of a design. It stands beneath the tables, which do not show whether a
 /// design can keep up.
 pub(super) fn machine_load(task: &Task, player: Player) -> Option<AnyView> {
     let has_design = task.controls.iter().any(|control| matches!(control.input, Input::Design(_)));
-    has_design.then(|| view! { <div class="design-load"><LoadPictures player /></div> }.into_any())
+    has_design.then(|| {
+        view! {
+            <div class="design-load"><LoadPictures player /></div>
+            <small class="design-load-note muted">
+                "The chart starts with the traffic and also counts the statements that test your "
+                "design, so it can exceed a goal's p99."
+            </small>
+        }
+        .into_any()
+    })
 }
 
 fn bill(form: Form) -> String {

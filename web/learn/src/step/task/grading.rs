@@ -11,6 +11,7 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_worker::Worker;
 use shardlab_worker::grade::GradeJob;
 
+use super::design;
 use super::form::Form;
 use crate::prose::Prose;
 use crate::step::picture;
@@ -69,6 +70,9 @@ impl Grading {
     /// Fails with the reason if the answer cannot be graded. A task without a scenario has nothing
     /// to simulate, so it is graded at once, without the worker.
     fn try_start(self) -> Result<(), String> {
+        if design::refused_field().is_some() {
+            return Err("**Not checked.** Correct the field that shows an error.".to_owned());
+        }
         let (task, answer) = (self.form.task, self.form.answer.get());
         let trials: Vec<Trial> =
             task.seeds().map(|seed| task.trial(&answer, seed)).collect::<Result<_, _>>()?;
@@ -230,8 +234,14 @@ impl Grading {
     }
 }
 
-/// The goals grow as their results appear, which can push the outcome below the window.
+/// The goals grow as their results appear, which can push the outcome below the window. A field
+/// that prevents grading is shown instead, because the learner must act there.
 fn reveal_outcome() {
+    if let Some(field) = design::refused_field() {
+        field.scroll_into_view_with_bool(/* align_to_top */ false);
+        let _ = field.focus();
+        return;
+    }
     let Some(outcome) = document().get_element_by_id(OUTCOME_ID) else { return };
     if outcome.get_bounding_client_rect().bottom() > picture::window_height() {
         outcome.scroll_into_view_with_bool(/* align_to_top */ false);

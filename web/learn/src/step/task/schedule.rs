@@ -1,7 +1,11 @@
 //! The programs of a schedule, side by side. The learner decides which one takes the next step.
+//!
+//! Only a complete schedule can be graded, but nobody should have to step through a transaction that
+//! the database has already aborted. Once only such steps remain, they are taken automatically.
 
 use leptos::prelude::*;
-use shardlab_course::{Control, ScheduleControl};
+use shardlab_course::{Control, ScheduleControl, Task, figure};
+use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::widgets::button::Button;
 
 use super::form::Form;
@@ -26,7 +30,7 @@ pub(super) fn view(
     let turns = Memo::new(move |_| schedule.turns(&value.get()).unwrap_or_default());
     let stepper = Stepper { form, control, schedule, turns };
     let status = move || format!("{} of {} steps", turns.read().len(), schedule.step_count());
-    let undo = move |()| stepper.change(|turns| turns.truncate(turns.len().saturating_sub(1)));
+    let undo = move |()| stepper.change(|turns| stepper.undo(turns));
     let programs = (0..schedule.sessions.len()).map(|session| stepper.program(session));
     view! {
         <section class="task-control" data-control=control.name.as_str()>
@@ -44,11 +48,67 @@ pub(super) fn view(
     .into_any()
 }
 
+/// `turns`, followed by the remaining steps of one session after another.
+fn completed(schedule: &ScheduleControl, turns: &[usize]) -> Vec<usize> {
+    let mut all_turns = turns.to_vec();
+    for session in 0..schedule.sessions.len() {
+        while schedule.next_step(&all_turns, session).is_some() {
+            all_turns.push(session);
+        }
+    }
+    all_turns
+}
+
 impl Stepper {
     fn change(self, edit: impl FnOnce(&mut Vec<usize>)) {
         let mut turns = self.turns.get_untracked();
         edit(&mut turns);
         self.form.set(self.control, self.schedule.format(&turns));
+    }
+
+    fn take_turn(self, turns: &mut Vec<usize>, session: usize) {
+        turns.push(session);
+        if self.has_only_futile_steps_left(turns) {
+            *turns = completed(self.schedule, turns);
+        }
+    }
+
+    /// Removes the learner's latest turn, together with any automatic ones that followed it.
+    fn undo(self, turns: &mut Vec<usize>) {
+        while turns.pop().is_some() && self.has_only_futile_steps_left(turns) {}
+    }
+
+    /// Whether steps remain after `turns`, and all belong to sessions that the database has aborted
+    /// and that commit nothing more. The picture has not played the latest turn yet, so a separate
+    /// run of the completed schedule decides.
+    fn has_only_futile_steps_left(self, turns: &[usize]) -> bool {
+        let Self { form, control, schedule, .. } = self;
+        let all_turns = completed(schedule, turns);
+        let remaining = &all_turns[turns.len()..];
+        let has_transactions =
+            |session: &Session| figure::measure_now(session, "forced-aborts").is_some();
+        let Some(run) = form.run.filter(|run| run.player.read(has_transactions)) else {
+            return false;
+        };
+        if remaining.is_empty() {
+            return false;
+        }
+        let mut answer = form.answer.get_untracked();
+        answer.insert(control.name.clone(), schedule.format(&all_turns));
+        let text = form.task.scenario(&answer, Task::SHOWN_SEED);
+        let mut trial = Session::open(run.player.labs.simulation_registry, &text);
+        trial.run_to_end();
+        let mut count_after = |turn_count: usize, metric: &str, session: usize| {
+            trial.seek(Time(schedule.moment_after(turn_count)));
+            let name = format!("{metric}({})", schedule.sessions[session].name);
+            figure::measure_now(&trial, &name).and_then(|count| count.parse::<u64>().ok())
+        };
+        remaining.iter().all(|&session| {
+            let aborts = count_after(turns.len(), "forced-aborts", session).unwrap_or(0);
+            aborts > 0
+                && count_after(turns.len(), "commits", session)
+                    == count_after(all_turns.len(), "commits", session)
+        })
     }
 
     /// The numbers, counted from 1, of the turns that `session` has taken.
@@ -74,7 +134,7 @@ impl Stepper {
         };
         let step = move |_| {
             if !untrack(is_finished) {
-                self.change(|turns| turns.push(session));
+                self.change(|turns| self.take_turn(turns, session));
             }
         };
         // A `disabled` button would lose the keyboard focus after the last step.
