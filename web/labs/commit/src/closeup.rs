@@ -190,10 +190,17 @@ fn signed_dollars(amount: i64) -> String {
 fn totals(scene: Scene, bank: &BankView, details: &BankDetails, names: &AccountNames) -> AnyView {
     let player = scene.player;
     // A chart of clocks draws the audit itself.
-    let audit = if details.clocks.is_none() && !scene.audit.read().progress.is_empty() {
-        Some(audit::card(player, &scene.audit.read(), bank, details, names))
-    } else {
+    let recent_audit = scene.audit.get();
+    let shows_card = details.clocks.is_none() && !recent_audit.progress.is_empty();
+    let audit_card = shows_card.then(|| audit::card(player, &recent_audit, bank, details, names));
+    // The card cannot reveal a stale audit, nor an inconsistent one while it lacks a total.
+    let is_inconsistent = bank.audit_summary().is_some_and(|summary| !summary.is_consistent);
+    let card_hides_fault =
+        details.is_audit_stale || (is_inconsistent && audit::total(&recent_audit, bank).is_none());
+    let last_result = if !shows_card || card_hides_fault {
         audit::last_result(player, bank, details.is_audit_stale)
+    } else {
+        None
     };
     let accounts = bank.shards.iter().flat_map(|shard| &shard.accounts);
     let sum: i64 = accounts.map(|account| account.balance).sum();
@@ -223,7 +230,8 @@ fn totals(scene: Scene, bank: &BankView, details: &BankDetails, names: &AccountN
                 <b>{format!("Total: {total}")}</b>" "{remark}
             </p>
             {stock_or_deadlock(player, bank, names)}
-            {audit}
+            {audit_card}
+            {last_result}
         </div>
     }
     .into_any()

@@ -123,16 +123,19 @@ fn board(context: BoardContext<'_>) -> Board {
     board
 }
 
-/// On request, the heading of a column counts the disks that hold the newest leader's entry.
+/// On request, the heading of a column counts the voters' disks that hold the newest leader's entry.
 fn index_heading(context: BoardContext<'_>, rows: &[Row<'_>], index: u64) -> Tile {
-    let entry = newest_leader(rows).and_then(|leader| leader.details.entries.get(&index));
-    let Some(entry) = entry.filter(|_| context.has_part(&format!("copies {index}"))) else {
+    let leader = newest_leader(rows).filter(|_| context.has_part(&format!("copies {index}")));
+    let entry = leader.and_then(|leader| leader.details.entries.get(&index));
+    let (Some(leader), Some(entry)) = (leader, entry) else {
         return Tile::new("", index.to_string());
     };
-    let copies = rows.iter().filter_map(|row| row.details.entries.get(&index));
+    let voters = &leader.replica.voters;
+    let voting_rows = rows.iter().filter(|row| voters.contains(&row.replica.id));
+    let copies = voting_rows.filter_map(|row| row.details.entries.get(&index));
     let synced = copies.filter(|copy| copy.term == entry.term && copy.is_synced).count();
-    let look = if synced > rows.len() / 2 { "count good" } else { "count waiting" };
-    Tile::new(look, index.to_string()).caption(format!("on {synced} of {} disks", rows.len()))
+    let look = if synced > voters.len() / 2 { "count good" } else { "count waiting" };
+    Tile::new(look, index.to_string()).caption(format!("on {synced} of {} disks", voters.len()))
 }
 
 /// The colors that the narration shares with the picture: those of the terms, or else of the values.

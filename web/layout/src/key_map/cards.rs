@@ -505,17 +505,18 @@ fn draw_chips(
 ) -> f64 {
     let mut chips =
         Vec::from_iter(subject.map.keys.iter().filter_map(|key| chip(subject, index, key)));
+    let key_count = chips.len();
     show_limit(&mut chips, subject, index);
     let mut frames = fit(&mut chips, area);
     let bottom = frames.last().map_or(area.y, |last| last.y + last.height);
-    // The last chip that fits gives up its place to the count of those that are hidden.
-    if frames.len() < chips.len()
+    // The last chip that fits gives up its place to the count of the keys that are hidden.
+    if frames.len() < key_count
         && let Some(last) = frames.pop()
     {
         scene.label(
             format!("node {index:02} more"),
             last,
-            &format!("+{}", chips.len() - frames.len()),
+            &format!("+{}", key_count - frames.len()),
         );
     }
     for (chip, frame) in chips.into_iter().zip(frames) {

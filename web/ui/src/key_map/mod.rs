@@ -149,18 +149,22 @@ fn current_inputs(inputs: &PictureInputs) -> Vec<Input> {
 /// The highlights for the scenario's `rack`, `limit` and `hide` options. They last the whole run,
 /// because a task needs them before anything fails.
 fn lasting_highlights(session: &Session) -> Vec<String> {
+    // The layout searches all highlights for each node that it draws.
+    const MAX_EXPECTED_LIMITS: usize = 64;
     let options = CloseupOptions::parse(session.text());
     let racks = options.racks.iter().map(|nodes| format!("rack {}", nodes.join(" ")));
     let limit = options.key_limit.map(|limit| format!("limit {limit}"));
     let hidden = OPTIONAL_PARTS.into_iter().filter(|part| options.hides(part));
-    let limits = session.text().lines().filter_map(expected_limit).chain(limit);
+    let limits =
+        session.text().lines().filter_map(expected_limit).take(MAX_EXPECTED_LIMITS).chain(limit);
     racks.chain(limits).chain(hidden.map(|part| format!("hide {part}"))).collect()
 }
 
 /// The highlight `limit n1 5` for the line `expect keys(n1) <= 5`. A task's goals become such
 /// lines, so the picture draws the very limits by which the answer is graded.
 fn expected_limit(line: &str) -> Option<String> {
-    let comparison = line.trim().strip_prefix("expect")?.trim_start().strip_prefix("keys(")?;
+    let statement = line.split_once('#').map_or(line, |(before_comment, _)| before_comment);
+    let comparison = statement.trim().strip_prefix("expect")?.trim_start().strip_prefix("keys(")?;
     let (node, limit) = comparison.split_once(") <= ")?;
     Some(format!("limit {node} {limit}"))
 }

@@ -1,4 +1,4 @@
-//! Recovers the happens-before relation between the operations of a few clients on one key.
+//! Recovers the happens-before relation between the operations of a few clients.
 //!
 //! An operation directly follows its client's previous one, and a read also follows the writes
 //! whose values it returned. One operation *happens before* another if a chain of such links leads
@@ -12,12 +12,13 @@ use super::versions::{SentWrites, VersionedValue};
 use super::{client_event, recent_events};
 use crate::quorum_sets::operations::Operations;
 use crate::{Message, Process, QuorumEvent};
-use alloc::collections::BTreeSet;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
-use shardlab_runtime::client::ClientEvent;
+use shardlab_runtime::client::{ClientEvent, Outcome};
 use shardlab_runtime::session::Session;
 use shardlab_sim::SimEventKind;
+use shardlab_storage::Key;
 
 /// Later operations are left out of a history.
 const MAX_OPERATIONS: usize = 10;
@@ -27,9 +28,11 @@ const MAX_OPERATIONS: usize = 10;
 pub struct CausalOperation {
     pub client: NodeId,
     op: u32,
+    pub key: Key,
     /// `None` for a read.
     pub written: Option<VersionedValue>,
-    /// The values that a read returned, or that the store held after a write. `None` until then.
+    /// The values that a read returned, or that the store held for the key after a write.
+    /// `None` until then, and for a write that was never acknowledged.
     pub result: Option<Vec<VersionedValue>>,
     /// The earlier operations that this one directly follows.
     pub causes: BTreeSet<usize>,
@@ -70,21 +73,22 @@ impl CausalHistory {
             let Message::GetReply { cells, .. } = attempt.reply?.message else { return None };
             Some(writes.siblings(cells))
         };
-        let mut stored = Vec::new();
+        let mut stored = BTreeMap::new();
         for event in recent_events(session, lab.cluster) {
             if let SimEventKind::Traced(traced) = &event.kind
                 && let Some(QuorumEvent::Stored(record, _)) = traced.get::<Process>()
             {
-                stored = writes.siblings(&record.cells);
+                stored.insert(record.key.clone(), writes.siblings(&record.cells));
             }
             let client = event.node;
             let is_included = event.at.0 > since_micros && clients.contains(&client);
             match client_event(event).filter(|_| is_included) {
                 Some(ClientEvent::Invoked(invocation)) => {
-                    history.begin(client, invocation.op, writes.written_by(client, invocation.op));
+                    let written = writes.written_by(client, invocation.op);
+                    history.begin(client, invocation.op, &invocation.key, written);
                 }
-                Some(ClientEvent::Completed { op, .. }) => {
-                    history.complete(client, *op, returned_values(client, *op), &stored);
+                Some(ClientEvent::Completed { op, outcome }) => {
+                    history.complete(client, *op, outcome, returned_values(client, *op), &stored);
                 }
                 _ => {}
             }
@@ -92,11 +96,18 @@ impl CausalHistory {
         history
     }
 
-    fn begin(&mut self, client: NodeId, op: u32, written: Option<VersionedValue>) {
+    fn begin(&mut self, client: NodeId, op: u32, key: &Key, written: Option<VersionedValue>) {
         if self.operations.len() < MAX_OPERATIONS {
             let previous = self.operations.iter().rposition(|earlier| earlier.client == client);
             let causes = BTreeSet::from_iter(previous);
-            self.operations.push(CausalOperation { client, op, written, result: None, causes });
+            self.operations.push(CausalOperation {
+                client,
+                op,
+                key: key.clone(),
+                written,
+                result: None,
+                causes,
+            });
         }
     }
 
@@ -104,8 +115,9 @@ impl CausalHistory {
         &mut self,
         client: NodeId,
         op: u32,
+        outcome: &Outcome,
         returned: Option<Vec<VersionedValue>>,
-        stored: &[VersionedValue],
+        stored: &BTreeMap<Key, Vec<VersionedValue>>,
     ) {
         let is_completed = |begun: &CausalOperation| begun.client == client && begun.op == op;
         let Some(index) = self.operations.iter().position(is_completed) else { return };
@@ -114,8 +126,11 @@ impl CausalHistory {
         }));
         let operation = &mut self.operations[index];
         operation.causes.extend(sources);
-        operation.result =
-            if operation.written.is_some() { Some(stored.to_vec()) } else { returned };
+        if operation.written.is_none() {
+            operation.result = returned;
+        } else if matches!(outcome, Outcome::Written(_)) {
+            operation.result = stored.get(&operation.key).cloned();
+        }
     }
 
     fn causes(&self, index: usize) -> impl Iterator<Item = usize> {

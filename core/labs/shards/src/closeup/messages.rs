@@ -104,9 +104,13 @@ impl Scene<'_> {
     fn latest_lost_message(&self, clients: &[NodeId]) -> Option<TravellingMessage> {
         let (trace, since) = (self.session.trace(), self.session.now() - LOSS_DISPLAY_TIME);
         let seqs = trace.recent(self.session.playback_run().event_count(), MAX_SEARCHED_EVENTS);
-        let events = seqs.rev().filter_map(|seq| trace.get(seq));
+        let events = seqs.clone().rev().filter_map(|seq| trace.get(seq));
         events.take_while(|event| event.at >= since).find_map(|event| {
             let SimEventKind::Lost { .. } = event.kind else { return None };
+            // Looking up a message that was sent long ago would cause a replay.
+            if !seqs.contains(&event.cause) {
+                return None;
+            }
             let send = trace.get(event.cause)?;
             let SimEventKind::Sent { to, message, .. } = &send.kind else { return None };
             let envelope = Envelope {

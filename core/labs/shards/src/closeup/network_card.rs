@@ -16,7 +16,7 @@ use serde::Serialize;
 use shardlab_base::{Duration, MessageClass, NodeId, Time};
 use shardlab_runtime::client::ClientEvent;
 use shardlab_runtime::lab::TraceEvent;
-use shardlab_sim::SimEventKind;
+use shardlab_sim::{Fault, SimEventKind};
 
 /// The period that a [`NetworkCard`] covers.
 pub const CARD_WINDOW: Duration = Duration::seconds(3);
@@ -57,6 +57,15 @@ impl NetworkCard {
         self.transmissions.push(Transmission { start, end, is_copy });
     }
 
+    /// Removes whatever the card had sent by `window_start`.
+    fn clip_to_window(&mut self) {
+        let window_start = self.window_start;
+        self.transmissions.retain(|transmission| transmission.end > window_start);
+        if let Some(earliest) = self.transmissions.first_mut() {
+            earliest.start = earliest.start.max(window_start);
+        }
+    }
+
     /// Removes whatever the card has yet to send at `now`.
     fn truncate(&mut self, now: Time) {
         self.transmissions.retain(|transmission| transmission.start < now);
@@ -82,13 +91,20 @@ impl Scene<'_> {
             ..NetworkCard::default()
         };
         let seqs = trace.recent(run.event_count(), MAX_SEARCHED_EVENTS);
+        // A message from before the window may still occupy the card. If it also precedes the
+        // latest change of the node's costs, its rate is unknown, so it is not replayed.
+        let latest_change = seqs.clone().rev().filter_map(|seq| trace.get(seq)).find(|event| {
+            event.node == sender
+                && matches!(event.kind, SimEventKind::Fault(Fault::NodeCostChanged { .. }))
+        });
         let events = seqs.filter_map(|seq| trace.get(seq));
         let mut requested_at: BTreeMap<NodeId, Time> = BTreeMap::new();
         for event in events.filter(|event| self.view.cluster.contains(event.node)) {
             let is_in_window = event.at >= card.window_start;
+            let has_present_rate = latest_change.is_none_or(|change| event.seq > change.seq);
             match &event.kind {
                 SimEventKind::Sent { bytes, message, .. }
-                    if event.node == sender && is_in_window =>
+                    if event.node == sender && (is_in_window || has_present_rate) =>
                 {
                     let class = message.get::<Process>().map(crate::Message::class);
                     card.enqueue(event.at, u64::from(*bytes), class == Some(MessageClass::Bulk));
@@ -105,6 +121,7 @@ impl Scene<'_> {
                 _ => {}
             }
         }
+        card.clip_to_window();
         card.truncate(now);
         Some(card)
     }

@@ -17,8 +17,30 @@ use super::machines::{MAX_SHARDS, hue};
 use crate::wording::AccountNames;
 
 /// The progress of the audit on the shard with these replicas; `None` if it has not been asked.
+///
+/// Several replicas have entries after a change of leader. An answer is then preferred to an open
+/// request, and the leader's entry to a follower's.
 pub(super) fn progress_on(audit: &AuditView, replicas: &[BankNodeView]) -> Option<AuditProgress> {
-    replicas.iter().find_map(|replica| audit.progress.get(&replica.name).copied())
+    let progress_of = |replica: &BankNodeView| audit.progress.get(&replica.name).copied();
+    let asked = replicas.iter().filter(|replica| progress_of(replica).is_some());
+    let has_answered = |replica: &BankNodeView| subtotal(progress_of(replica)).is_some();
+    progress_of(asked.max_by_key(|replica| (has_answered(replica), replica.is_leader))?)
+}
+
+/// The sum of the shards' answers; `None` until all have answered.
+///
+/// If several replicas of a shard have been asked, an answer may belong to an earlier audit. The sum
+/// is then withheld unless it agrees with the last finished audit.
+pub(super) fn total(audit: &AuditView, bank: &BankView) -> Option<i64> {
+    let answers = bank.shards.iter().map(|shard| subtotal(progress_on(audit, &shard.nodes)));
+    let answers: Vec<i64> = answers.collect::<Option<_>>()?;
+    let may_mix_audits = bank.shards.iter().any(|shard| {
+        shard.nodes.iter().filter(|node| audit.progress.contains_key(&node.name)).count() > 1
+    });
+    let sum: i64 = answers.iter().sum();
+    let is_confirmed =
+        !bank.audit_subtotals.is_empty() && bank.audit_subtotals.iter().sum::<i64>() == sum;
+    (is_confirmed || !may_mix_audits).then_some(sum)
 }
 
 fn subtotal(progress: Option<AuditProgress>) -> Option<i64> {
@@ -56,8 +78,7 @@ pub(super) fn card(
     });
     let terms = Vec::from_iter(terms);
     let omitted = (bank.shards.len() > MAX_SHARDS).then_some(" + …");
-    let total: Option<i64> =
-        bank.shards.iter().map(|shard| subtotal(progress_on(audit, &shard.nodes))).sum();
+    let total = total(audit, bank);
     let is_wrong = total.is_some_and(|total| total != bank.initial_total);
     let result = total.map(|total| format!(" = {}", dollars(total)));
     // Only Percolator's columns have timestamps with which to compare the audit's.

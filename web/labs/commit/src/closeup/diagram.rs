@@ -9,7 +9,7 @@
 use leptos::html;
 use leptos::prelude::*;
 use shardlab_lab_commit::sequence::{
-    Delivery, RowKind, SequenceRow, SequenceView, add_concurrent_debit, sequence,
+    Delivery, Lifeline, RowKind, SequenceRow, SequenceView, add_concurrent_debit, sequence,
 };
 use shardlab_layout::chord::transit_fraction;
 use shardlab_layout::figure::Figure;
@@ -206,15 +206,18 @@ fn events(
     let mut shown = player.read(|session| sequence(session, cluster, &transfer.name))?;
     let bank = bank.get()?;
     crate::wording::relabel(&mut shown, &bank);
+    let mut concurrent_lifelines = Vec::<Lifeline>::new();
     if saga::has_plan(&details.read()) && shows_logs.get() {
         saga::name_steps(&mut shown, &bank, &details.read());
         saga::name_log_writes(&mut shown);
         // A followed client's saga stays in view when another one begins.
         let is_following = CloseupOptions::parse(&player.text.read()).followed_client.is_some();
         let newer = bank.transfers.first().filter(|newest| newest.name != transfer.name);
-        if let Some(newer) = newer.filter(|_| is_following) {
+        if let Some(newer) = newer.filter(|_| is_following)
+            && let Some(other) = player.read(|session| sequence(session, cluster, &newer.name))
+        {
             let amount = format!("${}", newer.description.split(' ').next().unwrap_or_default());
-            let other = player.read(|session| sequence(session, cluster, &newer.name))?;
+            concurrent_lifelines.clone_from(&other.lifelines);
             player.read(|session| add_concurrent_debit(session, &mut shown, other, &amount));
         }
     }
@@ -226,6 +229,17 @@ fn events(
     let has_column = |node| idle.lifelines.iter().any(|lifeline| lifeline.node == node);
     if shown.lifelines.iter().all(|lifeline| has_column(lifeline.node)) {
         shown.lifelines = idle.lifelines;
+    }
+    // The newer saga's messages may involve machines that the shown one does not.
+    for lifeline in concurrent_lifelines {
+        let is_drawn = shown.lifelines.iter().any(|drawn| drawn.node == lifeline.node);
+        let is_involved = shown.rows.iter().any(|row| {
+            row.node == lifeline.node
+                || matches!(row.kind, RowKind::Message { to, .. } if to == lifeline.node)
+        });
+        if is_involved && !is_drawn {
+            shown.lifelines.push(lifeline);
+        }
     }
     Some(shown)
 }

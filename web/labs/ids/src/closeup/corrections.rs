@@ -26,7 +26,10 @@ fn setbacks(scenario: &str) -> Vec<u32> {
     let amount = |line: &str| -> Option<u32> {
         line.split_whitespace().next_back()?.strip_prefix('-')?.strip_suffix("ms")?.parse().ok()
     };
-    scenario.lines().filter(|line| line.contains(" skew ")).filter_map(amount).collect()
+    let statements = scenario
+        .lines()
+        .map(|line| line.split_once('#').map_or(line, |(before_comment, _)| before_comment));
+    statements.filter(|line| line.contains(" skew ")).filter_map(amount).collect()
 }
 
 /// The distance between the first two of `moments`, such as `1.5s` and `2.5s`.

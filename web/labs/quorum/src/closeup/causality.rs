@@ -167,7 +167,9 @@ impl<'a> Layout<'a> {
     fn wall_clock(&self, client: NodeId) -> Option<Tile> {
         let node = self.context.node(client).filter(|_| self.clock == Some(Clock::Wall))?;
         let micros = self.context.snapshot.now.0 as f64 + node.clock_error_micros as f64;
-        Some(wall_time(micros).highlight(self.context.has_part_on("clock", client)))
+        // A running clock shows whole seconds, because tenths would flicker.
+        let reading = Tile::new("wall-time", format!("{:.0} s", micros / 1e6));
+        Some(reading.highlight(self.context.has_part_on("clock", client)))
     }
 
     /// A chip for each value. `None` stands for an answer that has not arrived.
@@ -241,7 +243,9 @@ impl<'a> Layout<'a> {
     /// has decided, the replaced values and the highest counter of each writer are marked.
     fn comparison(&self, index: usize, written: &VersionedValue) -> Tile {
         let operations = &self.history.operations;
-        let previous_write = operations[..index].iter().rfind(|other| other.written.is_some());
+        let previous_write = operations[..index].iter().rfind(|other| {
+            other.key == operations[index].key && other.written.is_some() && other.result.is_some()
+        });
         let held = previous_write.and_then(|write| write.result.as_deref()).unwrap_or_default();
         let values = Vec::from_iter(std::iter::once(written).chain(held));
         let kept = operations[index].result.as_deref();
@@ -280,8 +284,11 @@ impl<'a> Layout<'a> {
     }
 }
 
+/// A write's timestamp, such as `6 s` or `0.6 s`.
 fn wall_time(micros: f64) -> Tile {
-    Tile::new("wall-time", format!("{:.0} s", micros / 1e6))
+    let rounded = format!("{:.1}", micros / 1e6);
+    let seconds = rounded.strip_suffix(".0").unwrap_or(&rounded);
+    Tile::new("wall-time", format!("{seconds} s"))
 }
 
 /// The diagram, if the scenario asks for it with `# closeup: show causality`.

@@ -35,9 +35,10 @@ pub(super) fn working(closeup: Closeup) -> AnyView {
 }
 
 /// `None` if the replies are not all drawn in full, or are of a kind that is not explained here.
+/// Striking out a row also requires a complete result in which that row could be recognized.
 fn contents(model: &CloseupView) -> Option<AnyView> {
     let statement = model.statement.as_ref()?;
-    let result = &statement.answer.as_ref()?.rows.as_ref()?.rows;
+    let result = &statement.answer.as_ref()?.rows.as_ref()?;
     let replies: Vec<&Grid> =
         model.shards.iter().flat_map(|shard| &shard.traffic.replies).collect();
     if model.omitted_shards > 0 || replies.iter().any(|reply| reply.omitted_rows > 0) {
@@ -46,15 +47,24 @@ fn contents(model: &CloseupView) -> Option<AnyView> {
     let columns: Vec<&str> =
         replies.first()?.columns.iter().map(|column| column.name.as_str()).collect();
     let rows: Vec<&GridRow> = replies.iter().flat_map(|reply| &reply.rows).collect();
+    let is_complete = result.omitted_rows == 0;
+    let result_columns = result.columns.iter().map(|column| column.name.as_str());
+    let has_same_columns = result_columns.eq(columns.iter().copied());
     let entries = match columns[..] {
         ["sketch"] => {
             let sketches: Option<Vec<_>> = replies.into_iter().map(sketch::in_reply).collect();
             return Some(sketch::strip(model, &sketches?.into_iter().flatten().collect()));
         }
         ["count", "sum"] | ["sum", "count"] => column_totals(&columns, &rows)?,
-        [_, "sum" | "count"] => group_totals(&rows, result)?,
+        [_, "sum" | "count"] if is_complete && names_groups(&result.rows, &rows) => {
+            group_totals(&rows, &result.rows)?
+        }
+        [_, "sum" | "count"] => return None,
         [_] if statement.text.contains("distinct") => distinct_values(rows)?,
-        _ => sorted_rows(&statement.text, &columns, rows, result)?,
+        _ if is_complete && has_same_columns => {
+            sorted_rows(&statement.text, &columns, rows, &result.rows)?
+        }
+        _ => return None,
     };
     let chip = |Entry { text, color, is_discarded }| {
         view! { <span class:rows-discarded=is_discarded style=("--hue", hue(color))>{text}</span> }
@@ -87,6 +97,12 @@ fn column_totals(columns: &[&str], rows: &[&GridRow]) -> Option<Vec<Entry>> {
         Some(Entry { text, color: None, is_discarded: false })
     };
     columns.iter().enumerate().map(entry).collect()
+}
+
+/// Whether each row of the result names one of the groups in the first column of `rows`.
+fn names_groups(result: &[GridRow], rows: &[&GridRow]) -> bool {
+    let is_group = |cell: &String| rows.iter().any(|row| row.cells.first() == Some(cell));
+    result.iter().all(|kept| kept.cells.iter().any(is_group))
 }
 
 /// Adds the second column of the rows that agree in the first. The largest total comes first.

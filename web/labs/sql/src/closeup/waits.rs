@@ -104,8 +104,9 @@ fn lines(closeup: Closeup, journal: &Journal) -> AnyView {
         queries().rfind(|query| Some(query.client.as_str()) == client && query.started_at <= now);
     let wait_for = |shard: usize| {
         let query = current?;
-        let read =
-            reads_of(journal, query).find(|read| read.shard == shard && read.sent_at <= now)?;
+        let read = reads_of(journal, query)
+            .filter(|read| read.shard == shard && read.sent_at <= now)
+            .last()?;
         Some(Wait::of_read(query, read, now))
     };
     let mut lines = Vec::new();

@@ -10,7 +10,7 @@
 //! the bars of their waits are those of [the map of two regions](super::regions).
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, GridRow};
+use shardlab_lab_sql::inspect::closeup::CloseupView;
 use shardlab_lab_sql::inspect::journal::{Cells, Exchange, ExchangeKind, Journal, without_row_id};
 use shardlab_lab_sql::inspect::{NodeView, RegionMapView};
 use shardlab_layout::chord::transit_fraction;
@@ -19,7 +19,7 @@ use shardlab_ui::player::session::{InFlightMessageView, NodeId};
 
 use super::clients::{self, Request};
 use super::regions::{self, Crossing, MAX_BARS};
-use super::{Scene, millis};
+use super::{Scene, describe_state, grids, millis};
 
 pub(super) const REGIONS: usize = 3;
 /// The size of an `append` without entries, which only probes a follower.
@@ -27,9 +27,21 @@ const EMPTY_APPEND_BYTES: u32 = 56;
 /// A request's line is removed this long after its answer, because the leader may move afterwards.
 const ROUTE_LINGER_MICROS: u64 = 100_000;
 
-/// One table on one shard.
+/// One table on one shard, with no row omitted. The shard may be down, as when its region fails.
 pub(super) fn fits(journal: &Journal, stored: &CloseupView) -> bool {
-    stored.shards.len() == 1 && journal.table_count == 1 && !journal.has_index
+    let omits_rows = grids(stored, 0).iter().any(|grid| grid.omitted_rows > 0);
+    stored.shards.len() == 1 && journal.table_count == 1 && !journal.has_index && !omits_rows
+}
+
+/// Whether the network is partitioned, or the scenario loses messages. A follower's rows are
+/// inferred from the leader's, which is sound only if every entry that was sent arrives.
+fn can_lose_entries(scene: Scene<'_>) -> bool {
+    let is_partitioned = !scene.player.snapshot.read().partitions.is_empty();
+    let scenario = scene.player.text.read();
+    // Comments and SQL text may contain the same words as commands.
+    let commands = scenario.lines().filter_map(|line| line.split(['#', '"']).next());
+    let mut words = commands.flat_map(str::split_whitespace);
+    is_partitioned || words.any(|word| matches!(word, "loss" | "drop"))
 }
 
 /// A replica of the shard, and the index of its region.
@@ -57,14 +69,16 @@ pub(super) fn draw(scene: Scene<'_>, map: &RegionMapView) -> AnyView {
         .into_iter()
         .flat_map(|request| clients::exchanges(scene, request.latest, request.latest.started_at));
     let call = calls.filter(|call| call.sent_at <= scene.now).last();
-    let write = call.filter(|call| call.kind == ExchangeKind::Write);
+    let write = call.filter(|call| call.kind == ExchangeKind::Write && !call.is_refused);
     let replicas = replicas(scene, map);
     let messages = raft_messages(scene, &replicas, write);
+    let shows_follower_rows = !can_lose_entries(scene);
 
     let land = |(index, name): (usize, &str)| {
         let residents = replicas.iter().filter(|replica| replica.region == index);
-        let cards: Vec<_> =
-            residents.map(|replica| replica_card(scene, replica, write, &messages)).collect();
+        let cards: Vec<_> = residents
+            .map(|replica| replica_card(scene, replica, write, &messages, shows_follower_rows))
+            .collect();
         let caller = current.filter(|request| home(map, request) == index);
         view! {
             <div class="world-land" data-side=index.to_string()>
@@ -221,6 +235,7 @@ fn replica_card(
     replica: &Replica<'_>,
     write: Option<&Exchange>,
     messages: &[RaftMessage<'_>],
+    shows_follower_rows: bool,
 ) -> AnyView {
     let node = replica.node;
     let entries = || messages.iter().filter(|message| message.label == ENTRY);
@@ -232,7 +247,8 @@ fn replica_card(
 
     let stored = scene.grids(0).iter().flat_map(|grid| &grid.rows);
     let older = stored.filter(|row| !written.contains(&row.cells));
-    let mut rows: Vec<_> = older.map(|row: &GridRow| scene.row(&row.cells, "plain", "")).collect();
+    let mut rows: Vec<_> =
+        older.map(|row| scene.row(&row.cells, describe_state(&row.state).look, "")).collect();
     rows.extend(written.iter().map(|cells| {
         if has_entry {
             scene.row(cells, if is_committed { "plain" } else { "pending" }, "")
@@ -245,6 +261,7 @@ fn replica_card(
         NodeView { is_leader: true, .. } => "leader",
         _ => "follower",
     };
+    let shows_rows = node.is_up && (node.is_leader || shows_follower_rows);
     let pictogram = if role == "leader" { "crown" } else { "database" };
     let is_highlighted = scene.player.is_highlighted(&Target::Node(node.name.clone()));
     view! {
@@ -252,7 +269,7 @@ fn replica_card(
             <div class="diagram-title">
                 <b data-pictogram=pictogram>{node.name.clone()}</b><small>{role}</small>
             </div>
-            {node.is_up.then_some(rows)}
+            {shows_rows.then_some(rows)}
         </div>
     }
     .into_any()

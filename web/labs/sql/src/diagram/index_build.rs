@@ -41,7 +41,8 @@ static STAGES: [Stage; 5] = [
 ];
 
 impl Stage {
-    /// `None` if the run skips the stage. If it builds no index, every stage stays in the future.
+    /// `None` if the run skips the stage or ends before it. If the run builds no index, every stage
+    /// stays in the future.
     fn start(&self, journal: &Journal) -> Option<u64> {
         let Some(phase) = self.phase else { return Some(0) };
         // Other jobs, such as the creation of the table, also end in the phase `succeeded`.
@@ -119,13 +120,14 @@ fn owner(cells: &[String]) -> Option<&str> {
 fn stages(scene: Scene<'_>) -> AnyView {
     let current = Stage::at(scene.journal, scene.now).title;
     let is_blocked = scene.stored.job.as_ref().is_some_and(|job| job.waits_for.is_some());
-    let item = |stage: &Stage| {
+    let last_reached = STAGES.iter().rposition(|stage| stage.start(scene.journal).is_some());
+    let item = |(position, stage): (usize, &Stage)| {
         let name = stage.title.to_lowercase();
         if scene.hides(&name) {
             return None;
         }
         let start = stage.start(scene.journal);
-        let is_skipped = start.is_none();
+        let is_skipped = start.is_none() && last_reached.is_some_and(|last| position < last);
         let is_done = start.is_some_and(|start| start <= scene.now);
         let rule = if is_skipped { "skipped" } else { stage.rule };
         let is_current = stage.title == current;
@@ -137,7 +139,7 @@ fn stages(scene: Scene<'_>) -> AnyView {
             </li>
         })
     };
-    let items: Vec<_> = STAGES.iter().filter_map(item).collect();
+    let items: Vec<_> = STAGES.iter().enumerate().filter_map(item).collect();
     view! { <ol class="indexing-stages">{items}</ol> }.into_any()
 }
 

@@ -9,6 +9,7 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
+use shardlab_lab_transactions::explain::{Dependency, dependencies};
 use shardlab_lab_transactions::history::TransactionStatus;
 use shardlab_lab_transactions::inspect::DatabaseView;
 use shardlab_layout::wording::capitalize;
@@ -87,17 +88,48 @@ pub(super) fn serial_order(db: &DatabaseView) -> Option<Vec<usize>> {
             TransactionStatus::Aborted => {}
         }
     }
-    let edges = edges(db);
+    let constraints = ordering_constraints(db);
     let mut order = Vec::new();
     while !unplaced.is_empty() {
         let can_be_next = |session: &usize| {
-            let mut incoming = edges.iter().filter(|edge| edge.sessions[1] == *session);
-            incoming.all(|edge| !unplaced.contains(&edge.sessions[0]))
+            let mut incoming = constraints.iter().filter(|[_, later]| later == session);
+            incoming.all(|[earlier, _]| !unplaced.contains(earlier))
         };
         let next = unplaced.iter().position(can_be_next)?;
         order.push(unplaced.remove(next));
     }
     (order.len() > 1).then_some(order)
+}
+
+/// The pairs of sessions whose latest transactions must run in that order. The drawn edges lack
+/// write-write dependencies and older steps, whereas the checker's lack searches that missed a row.
+fn ordering_constraints(db: &DatabaseView) -> Vec<[usize; 2]> {
+    let graph = dependencies(db);
+    let mut constraints = Vec::from_iter(edges(db).iter().map(|edge| edge.sessions));
+    for session in 0..db.sessions.len() {
+        let Some(latest) = latest_transaction(db, session) else { continue };
+        for successor in successors(&graph, latest) {
+            let other = db.transactions[successor].session;
+            if other != session && latest_transaction(db, other) == Some(successor) {
+                constraints.push([session, other]);
+            }
+        }
+    }
+    constraints
+}
+
+/// The transactions that must follow `txn`, either directly or through others.
+fn successors(graph: &[Dependency], txn: usize) -> BTreeSet<usize> {
+    let mut reached = BTreeSet::new();
+    let mut unvisited = vec![txn];
+    while let Some(source) = unvisited.pop() {
+        for Dependency { edge, .. } in graph {
+            if edge.from as usize == source && reached.insert(edge.to as usize) {
+                unvisited.push(edge.to as usize);
+            }
+        }
+    }
+    reached
 }
 
 fn order_title(db: &DatabaseView, order: &[usize]) -> AnyView {

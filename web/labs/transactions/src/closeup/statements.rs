@@ -38,7 +38,15 @@ pub(super) fn sessions(player: Player, db: &DatabaseView, scripted_steps: usize)
         Vec::new()
     } else if super::shows(player, "graph") {
         // Every edge of the graph needs an arrow that shows where it comes from.
-        missed_and_seen_writes(db, shown)
+        let mut arrows = missed_and_seen_writes(db, shown);
+        // The cycle of an anomaly may also contain write-write dependencies.
+        let cycle = if anomaly.is_some() { dependencies(db, shown) } else { Vec::new() };
+        for arrow in cycle {
+            if arrows.iter().all(|drawn| drawn.ends != arrow.ends) {
+                arrows.push(arrow);
+            }
+        }
+        arrows
     } else {
         dependencies(db, shown)
     };

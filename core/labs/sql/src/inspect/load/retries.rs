@@ -14,7 +14,7 @@ use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::session::Session;
-use shardlab_sim::SimEventKind;
+use shardlab_sim::{Fault, SimEventKind};
 
 /// Bounds the cost of a refresh. A longer run is drawn without these measurements.
 const MAX_SCANNED_EVENTS: u32 = 40_000;
@@ -27,7 +27,7 @@ pub(super) struct RetryHistory {
     /// The times at which retries are sent in the whole run, in ascending order.
     retries: Vec<Time>,
     /// The intervals between two replies while another call was waiting. Empty unless a single
-    /// machine has sent all replies.
+    /// machine has sent all replies, no message was lost and no node crashed.
     service_times: Vec<Duration>,
     /// The calls at the playhead that await a reply although their statements have already failed.
     pub(super) abandoned_calls: u64,
@@ -45,12 +45,18 @@ impl RetryHistory {
         let mut history = Self::default();
         let (mut statements, mut calls) = (BTreeSet::new(), BTreeSet::new());
         let mut servers = BTreeSet::new();
+        // After a loss or a crash, a call may never be answered, and would seem to wait forever.
+        let mut may_have_lost_calls = false;
         let mut busy_since: Option<Time> = None;
         let events = (0..trace.len()).filter_map(|seq| trace.get_cached(seq));
         for event in events.filter(|event| nodes.contains(event.node)) {
             if is_retry(event) {
                 history.retries.push(event.at);
             }
+            may_have_lost_calls |= matches!(
+                event.kind,
+                SimEventKind::Lost { .. } | SimEventKind::Fault(Fault::Crashed | Fault::Halted)
+            );
             let SimEventKind::Sent { to, .. } = &event.kind else { continue };
             match sent(event) {
                 Some(Message::Statement(request)) => {
@@ -75,7 +81,7 @@ impl RetryHistory {
                 history.abandoned_calls = calls.len().saturating_sub(statements.len()) as u64;
             }
         }
-        if servers.len() > 1 {
+        if servers.len() > 1 || may_have_lost_calls {
             return Some(Self { retries: history.retries, ..Self::default() });
         }
         Some(history)
