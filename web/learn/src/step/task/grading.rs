@@ -5,7 +5,7 @@
 //! scenarios from the answer, so nothing else that happens to the picture can affect it.
 
 use leptos::prelude::*;
-use shardlab_course::{Control, GoalResult, SeedResult, Task, TaskKind, Trial};
+use shardlab_course::{Control, GoalResult, Input, SeedResult, Task, TaskKind, Trial};
 use shardlab_ui::lab::{Labs, use_labs};
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::Worker;
@@ -111,8 +111,24 @@ impl Grading {
     fn moment_of_damage(self) -> Option<u64> {
         let results = self.results.get();
         let shown_run = results.into_iter().find(|run| run.seed == Task::SHOWN_SEED)?;
-        let last_goal_met = shown_run.goals.ok()?.iter().map(|goal| goal.at_micros).max();
-        last_goal_met.filter(|_| self.form.task.kind == TaskKind::Break)
+        let decided_times = shown_run.goals.ok()?.into_iter().map(|goal| goal.at_micros);
+        let authored_times = self.form.task.goals.iter().filter_map(|goal| Some(goal.show_at?.0));
+        let last_goal_met = decided_times.chain(authored_times).max()?;
+        // A checker may cite an event that only a later fault made harmful, such as one half of a
+        // transfer. The picture would then stop before the learner's own move.
+        let follows_all_actions = self.action_times().iter().all(|time| *time <= last_goal_met);
+        (self.form.task.kind == TaskKind::Break && follows_all_actions).then_some(last_goal_met)
+    }
+
+    /// The moments of the learner's actions, in microseconds.
+    fn action_times(self) -> Vec<u64> {
+        let answer = self.form.answer.get();
+        let times_of = |control: &Control| {
+            let Input::Actions(rules) = &control.input else { return None };
+            let actions = rules.actions(&control.value(&answer)).ok()?;
+            Some(Vec::from_iter(actions.iter().map(|action| action.at.0)))
+        };
+        self.form.task.controls.iter().filter_map(times_of).flatten().collect()
     }
 
     /// The author's `show_at` of the first goal that the run in the picture misses.
