@@ -106,12 +106,6 @@ fn board(context: BoardContext<'_>) -> Board {
         message_labels: group.message_labels.clone(),
         clock_drift_ppm: group.clock_drift_ppm.clone(),
     };
-    if group.lost_entry.is_some() {
-        // A read that misses a lost write is wrong, but "stale" would promise that the write exists.
-        for request in board.requests.values_mut() {
-            request.has_failed |= std::mem::take(&mut request.is_stale);
-        }
-    }
     if shows_election {
         election::draw(&mut board, &members, &replicas);
     }

@@ -24,6 +24,8 @@ use super::{Scene, describe_state, grids, millis};
 pub(super) const REGIONS: usize = 3;
 /// The size of an `append` without entries, which only probes a follower.
 const EMPTY_APPEND_BYTES: u32 = 56;
+/// The commands and options after which a running follower may lack entries.
+const LOSSY_KEYWORDS: [&str; 6] = ["loss", "drop", "partition", "pause", "restart", "nemesis"];
 /// A request's line is removed this long after its answer, because the leader may move afterwards.
 const ROUTE_LINGER_MICROS: u64 = 100_000;
 
@@ -33,15 +35,16 @@ pub(super) fn fits(journal: &Journal, stored: &CloseupView) -> bool {
     stored.shards.len() == 1 && journal.table_count == 1 && !journal.has_index && !omits_rows
 }
 
-/// Whether the network is partitioned, or the scenario loses messages. A follower's rows are
-/// inferred from the leader's, which is sound only if every entry that was sent arrives.
+/// Whether a follower can miss an entry at any time in the run. A follower's rows are inferred from
+/// the leader's, which is sound only if every entry that was sent arrives. The whole run counts,
+/// because a follower still lags for a while after a partition heals or it restarts.
 fn can_lose_entries(scene: Scene<'_>) -> bool {
     let is_partitioned = !scene.player.snapshot.read().partitions.is_empty();
     let scenario = scene.player.text.read();
     // Comments and SQL text may contain the same words as commands.
     let commands = scenario.lines().filter_map(|line| line.split(['#', '"']).next());
     let mut words = commands.flat_map(str::split_whitespace);
-    is_partitioned || words.any(|word| matches!(word, "loss" | "drop"))
+    is_partitioned || words.any(|word| LOSSY_KEYWORDS.contains(&word))
 }
 
 /// A replica of the shard, and the index of its region.
