@@ -6,9 +6,11 @@
 //! little syntax that this needs: whether a `-` is a sign, and whether a number is a value at all.
 
 use crate::lexer::{Token, TokenKind, tokenize};
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::OnceCell;
 use shardlab_sql_value::{Dialect, SqlResult};
 
 /// Replaces numbers and strings with `$n`, numbered after the existing parameters. Drops comments
@@ -54,7 +56,7 @@ pub fn normalize(text: &str, dialect: Dialect) -> SqlResult<String> {
 }
 
 /// Tracks enough of the syntax to tell values from the numbers that are part of a statement.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct LiteralContext {
     /// The previous lexeme, in lower case.
     previous: String,
@@ -64,6 +66,11 @@ pub struct LiteralContext {
     construct: Construct,
     /// The construct around each open parenthesis or bracket, innermost last.
     outer_constructs: Vec<Construct>,
+    /// The construct around every parenthesis or bracket so far, including the closed ones. A
+    /// position in this list is the *number* of that parenthesis.
+    openings: Vec<Construct>,
+    /// The result of `find_whole_items`, which is computed at most once.
+    whole_items: OnceCell<Vec<bool>>,
 }
 
 /// The kinds of syntax that differ in whether a number in them is a value.
@@ -72,14 +79,10 @@ enum Construct {
     /// A list of sort keys, group keys or type modifiers.
     List,
     /// Parentheses at the start of an item of such a list, as in `GROUP BY (1)` or `ROLLUP (1, 2)`.
-    Parenthesized,
+    /// The value is the number of the opening parenthesis.
+    Parenthesized(usize),
     #[default]
     Other,
-}
-
-/// The change that a lexeme makes to the number of open parentheses and brackets.
-fn nesting(lexeme: &str) -> i32 {
-    i32::from(matches!(lexeme, "(" | "[")) - i32::from(matches!(lexeme, ")" | "]"))
 }
 
 /// Whether a lexeme after an operand makes that operand a part of a larger expression.
@@ -107,16 +110,38 @@ impl LiteralContext {
         if !self.starts_item() || following.peek().copied().is_some_and(continues_expression) {
             return false;
         }
-        // No operator may follow any of the parentheses around the number either.
-        let outwards = self.outer_constructs.iter().chain([&self.construct]).rev();
-        outwards.take_while(|construct| **construct == Construct::Parenthesized).all(|_| {
-            let mut depth = 1;
-            let is_closed = following.any(|lexeme| {
-                depth += nesting(lexeme);
-                depth == 0
-            });
-            is_closed && !following.peek().copied().is_some_and(continues_expression)
-        })
+        let Construct::Parenthesized(opening) = self.construct else { return true };
+        self.whole_items.get_or_init(|| self.find_whole_items(following)).get(opening)
+            == Some(&true)
+    }
+
+    /// Finds out, for each parenthesis of the text, whether it holds a whole item of a list. It does
+    /// unless an operator follows it or one of the parentheses around it.
+    ///
+    /// One pass over the `following` lexemes answers this for all later numbers too. Searching for
+    /// the closing parenthesis from each number would take quadratic time on `(1, 2, 3, ...)`.
+    fn find_whole_items<'t>(&self, following: impl Iterator<Item = &'t str>) -> Vec<bool> {
+        let mut ahead = self.clone();
+        let mut closed_without_operator = BTreeSet::new();
+        let mut following = following.peekable();
+        while let Some(lexeme) = following.next() {
+            if let Construct::Parenthesized(opening) = ahead.construct
+                && matches!(lexeme, ")" | "]")
+                && !following.peek().copied().is_some_and(continues_expression)
+            {
+                closed_without_operator.insert(opening);
+            }
+            ahead.advance(lexeme);
+        }
+        let mut is_whole: Vec<bool> = Vec::new();
+        for (opening, outer) in ahead.openings.into_iter().enumerate() {
+            let is_outer_whole = match outer {
+                Construct::Parenthesized(outer_opening) => is_whole[outer_opening],
+                Construct::List | Construct::Other => true,
+            };
+            is_whole.push(is_outer_whole && closed_without_operator.contains(&opening));
+        }
+        is_whole
     }
 
     /// Whether the next token starts a sort key, a group key or a type modifier.
@@ -156,16 +181,41 @@ impl LiteralContext {
         self.previous.clear();
         self.previous += lexeme;
         self.previous.make_ascii_lowercase();
-        if nesting(lexeme) > 0 {
+        let opening = self.openings.len();
+        if matches!(lexeme, "(" | "[") {
             self.outer_constructs.push(self.construct);
+            self.openings.push(self.construct);
         }
         self.construct = match &*self.previous {
             _ if opens_list => Construct::List,
-            _ if wraps_item => Construct::Parenthesized,
+            _ if wraps_item => Construct::Parenthesized(opening),
             ")" | "]" => self.outer_constructs.pop().unwrap_or_default(),
             // A list also ends at a keyword that starts another clause.
             "(" | "[" | "select" | "values" | "limit" | "returning" | ";" => Construct::Other,
             _ => self.construct,
         };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::LiteralContext;
+    use alloc::format;
+    use alloc::vec::Vec;
+
+    #[test]
+    fn the_lookahead_is_linear_in_the_length_of_the_text() {
+        let flat = format!("order by ( {}1 )", "1 , ".repeat(1_000));
+        let nested = format!("order by {}1{}", "( 1 , ".repeat(1_000), " )".repeat(1_000));
+        for text in [flat, nested] {
+            let lexemes: Vec<&str> = text.split(' ').collect();
+            let (mut context, mut lexemes_read) = (LiteralContext::default(), 0);
+            for (position, lexeme) in lexemes.iter().enumerate() {
+                let following = lexemes[position + 1..].iter().inspect(|_| lexemes_read += 1);
+                assert!(*lexeme != "1" || context.keeps_number(following.copied()));
+                context.advance(lexeme);
+            }
+            assert!(lexemes_read < 2 * lexemes.len(), "{lexemes_read}");
+        }
     }
 }

@@ -101,6 +101,10 @@ fn normalization_keeps_only_numbers_that_are_whole_keys() {
         normalized("order by 7 = a, (7 - a), (7, 7) = (a, b), f(7), array[7, 7, 7]"),
         "order by $1 = a, ($2 - a), ($3, $4) = (a, b), f($5), array[$6, $7, $8]"
     );
+    assert_eq!(
+        normalized("order by (1), ((7), (7)) = a, ((7) + a, (2)), (7"),
+        "order by (1), (($1), ($2)) = a, (($3) + a, (2)), ($4"
+    );
 }
 
 #[test]
