@@ -65,7 +65,7 @@ impl<'g> SessionContext<'g> {
     /// Gives the session a new memory budget, of which only its open cursors take a part.
     pub(super) fn reset_memory(&mut self) -> SqlResult<()> {
         self.session.memory = MemoryBudget::new(self.gateway.settings.memory_limit);
-        self.session.memory.charge(self.session.txn.cursors.memory_bytes())
+        self.session.memory.charge(self.session.cursors.memory_bytes())
     }
 
     /// The gateway's report of its running transactions, including this session's.

@@ -234,7 +234,7 @@ impl Job {
             // have replied.
             let may_commit =
                 is_in_doubt || has_job || self.controls_job || self.trace.commit.is_some();
-            cx.session.release_saved_variables(/* is_rolled_back */ !may_commit);
+            cx.session.release_transaction_state(/* is_rolled_back */ !may_commit);
             may_commit
         })
     }
@@ -281,7 +281,7 @@ impl Job {
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
             self.trace = cx.session.end_statement();
-            cx.session.release_saved_variables(/* is_rolled_back */ step.is_err());
+            cx.session.release_transaction_state(/* is_rolled_back */ step.is_err());
         }
         step
     }
@@ -422,7 +422,7 @@ impl Job {
                     cx.session.txn.finish_substatement(reply)?
                 }
                 JobState::Done(reply) => match self.after_result(cx, reply)? {
-                    JobState::Done(reply) => return Ok(self.finish(cx, reply)),
+                    JobState::Done(reply) => return self.finish(cx, reply),
                     next => next,
                 },
                 JobState::Exit => return Ok(JobStep::Done(Reply::default())),
@@ -431,11 +431,11 @@ impl Job {
     }
 
     /// Completes the client's reply with the column types and the traffic.
-    fn finish(&mut self, cx: &mut SessionContext<'_>, reply: Reply) -> JobStep {
+    fn finish(&mut self, cx: &mut SessionContext<'_>, reply: Reply) -> SqlResult<JobStep> {
         let mut column_types = core::mem::take(&mut self.column_types);
         column_types.resize(reply.columns.len(), Type::Text);
         let reply = Reply { traffic: self.traffic, column_types, ..reply };
-        JobStep::Done(cx.session.txn.cursors.capture(reply))
+        cx.session.cursors.capture(reply, cx.gateway.settings.memory_limit).map(JobStep::Done)
     }
 
     /// Builds a round from the shard requests and any queued metadata requests, and records the

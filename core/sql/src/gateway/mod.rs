@@ -53,6 +53,7 @@ pub use cluster::{Cluster, Progress, Resumed};
 pub use connections::describe::ColumnDescription;
 pub use connections::options::SCATTER_DISABLED_MESSAGE;
 pub use connections::prepared_statement::{PreparedStatement, PreparedStatements};
+pub use dml::constraint_modes::ConstraintModes;
 pub use job::{Job, JobStep, Responses, Round};
 pub use jobs::{JobSettings, JobSummary, RunningJob};
 pub use reply::{Reply, Traffic};

@@ -5,6 +5,7 @@
 //! the previous round, and each state returns its successor. For example, an autocommit SELECT
 //! typically passes through `Start`, `Snapshot`, `Plan`, `Read` and `Commit`, and ends in `Done`.
 
+use super::connections::cursors::Lifetime;
 use super::dml::foreign_keys::ForeignKeyAction;
 use super::dml::insert::PendingInsert;
 use super::dml::plan::Continuation;
@@ -158,9 +159,12 @@ impl SessionContext<'_> {
             Statement::Session(SessionCommand::Cursor(CursorCommand::Declare {
                 name,
                 can_scroll,
+                is_holdable,
                 query,
             })) => {
-                self.session.txn.declare_cursor(name, *can_scroll)?;
+                let lifetime =
+                    if *is_holdable { Lifetime::UntilRollback } else { Lifetime::Transaction };
+                self.session.declare_cursor(name, *can_scroll, lifetime)?;
                 return Ok(self.take_snapshot(JobState::Plan(Rc::clone(query))));
             }
             // The statements of the next two cases read no table, so they need no snapshot. FETCH
@@ -224,7 +228,7 @@ impl SessionContext<'_> {
                 unsupported("EXPLAIN supports only queries, UPDATE and DELETE")
             }
             Statement::Insert(insert) => self.with_ctes(&insert.with, |cx| cx.plan_insert(insert)),
-            Statement::SetConstraints { deferred } => Ok(self.set_constraints(*deferred)),
+            Statement::SetConstraints { names, deferred } => self.set_constraints(names, *deferred),
             Statement::Truncate(truncate) => self.plan_truncate(truncate),
             Statement::Analyze(tables) => self.plan_analyze(tables),
             Statement::Maintenance(maintenance) => self.plan_maintenance(maintenance),

@@ -74,11 +74,15 @@ impl Parser<'_> {
         self.refuse("", UNSUPPORTED_STATEMENTS.split(','))
     }
 
+    /// Whether the qualifier `schema.` is next, with or without quotes.
+    pub(crate) fn at_schema(&self, schema: &str) -> bool {
+        let is_quoted = matches!(&self.peek().kind, TokenKind::QuotedIdent(name) if name == schema);
+        (is_quoted || self.at_keyword(schema)) && self.peek_nth(1).kind == TokenKind::Symbol(".")
+    }
+
     /// Skips the qualifier `schema.`, if it is next.
     pub(crate) fn skip_schema(&mut self, schema: &str) {
-        let is_quoted = matches!(&self.peek().kind, TokenKind::QuotedIdent(name) if name == schema);
-        if (is_quoted || self.at_keyword(schema)) && self.peek_nth(1).kind == TokenKind::Symbol(".")
-        {
+        if self.at_schema(schema) {
             self.pos += 2;
         }
     }

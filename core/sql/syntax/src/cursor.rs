@@ -14,6 +14,8 @@ pub enum CursorCommand {
         name: Ident,
         /// Whether the cursor may move backward, which only NO SCROLL forbids.
         can_scroll: bool,
+        /// WITH HOLD, which keeps the cursor open after its transaction has committed.
+        is_holdable: bool,
         query: Rc<Statement>,
     },
     Fetch(Ident, FetchDirection),
@@ -68,15 +70,20 @@ impl Parser<'_> {
         let name = self.parse_ident("a cursor")?;
         self.eat_any_phrase(&["asensitive", "insensitive"]);
         let can_scroll = self.eat_keyword("scroll") || !self.eat_keywords(&["no", "scroll"]);
-        self.refuse_clauses("DECLARE", &["binary", "cursor with hold"])?;
+        self.refuse_clauses("DECLARE", &["binary"])?;
         self.expect_keyword("cursor")?;
-        self.eat_keywords(&["without", "hold"]);
+        let is_holdable = !self.eat_phrase("without hold") && self.eat_phrase("with hold");
         self.expect_keyword("for")?;
         let query = self.parse_query()?;
         if query.takes_locks {
             return Err(self.refusal("a cursor that locks rows"));
         }
-        Ok(CursorCommand::Declare { name, can_scroll, query: Rc::new(Statement::Query(query)) })
+        Ok(CursorCommand::Declare {
+            name,
+            can_scroll,
+            is_holdable,
+            query: Rc::new(Statement::Query(query)),
+        })
     }
 
     fn parse_fetch_direction(&mut self) -> SqlResult<FetchDirection> {

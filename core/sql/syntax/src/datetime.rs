@@ -6,8 +6,8 @@ use crate::Parser;
 use crate::ast::{ClockFunction, Expr, ExprKind};
 use crate::lexer::TokenKind;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
+use alloc::{format, vec};
 use shardlab_sql_value::datetime::{IntervalQualifier, Unit, parse_interval};
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Type, Value, cast};
@@ -40,6 +40,34 @@ impl Parser<'_> {
         } else {
             Ok(literal)
         }
+    }
+
+    /// Parses the value in `SET TIME ZONE INTERVAL '+02:00' HOUR TO MINUTE`. As in PostgreSQL, the
+    /// variable receives it as the text `INTERVAL '02:00:00'`.
+    pub(crate) fn parse_zone_interval(&mut self) -> SqlResult<String> {
+        let start = self.peek().span;
+        self.expect_keyword("interval")?;
+        if self.at_symbol("(") {
+            // A precision has no effect, because an offset is a whole number of seconds.
+            self.parse_type_modifiers()?;
+        }
+        let text = self.parse_string_constant()?;
+        let is_hour_or_minute = |unit| matches!(unit, Unit::Hour | Unit::Minute);
+        let interval = match self.parse_interval_qualifier()? {
+            None => cast(&Value::text(&text), Type::Interval, self.dialect),
+            Some(fields)
+                if is_hour_or_minute(fields.largest) && is_hour_or_minute(fields.smallest) =>
+            {
+                parse_interval(&text, fields).map(Value::Interval)
+            }
+            Some(_) => {
+                let message = "time zone interval must be HOUR or HOUR TO MINUTE";
+                Err(SqlError::new(SqlState::SyntaxError, message))
+            }
+        };
+        let interval =
+            interval.map_err(|error| error.with_span(start.through(self.prev_span())))?;
+        Ok(format!("INTERVAL '{}'", interval.to_text(self.dialect)))
     }
 
     fn eat_interval_field(&mut self) -> Option<Unit> {

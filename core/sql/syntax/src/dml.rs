@@ -24,6 +24,7 @@ impl Parser<'_> {
         let table = self.parse_table_name()?;
         let alias =
             if self.eat_keyword("as") { Some(self.parse_ident("the table alias")?) } else { None };
+        self.note_relation(Some(&table), alias.as_ref());
         let columns = if self.at_symbol("(") && !self.at_query() {
             self.parse_insert_columns()?
         } else {
@@ -236,6 +237,7 @@ impl Parser<'_> {
         self.reject_only()?;
         let table = self.parse_table_name()?;
         let alias = self.parse_target_alias()?;
+        self.note_relation(Some(&table), alias.as_ref());
         self.expect_keyword("set")?;
         let assignments = self.parse_assignments()?;
         let from = if self.eat_keyword("from") { self.parse_from_list()? } else { Vec::new() };
@@ -264,6 +266,7 @@ impl Parser<'_> {
         self.reject_only()?;
         let table = self.parse_table_name()?;
         let alias = self.parse_target_alias()?;
+        self.note_relation(Some(&table), alias.as_ref());
         let using = if self.eat_keyword("using") { self.parse_from_list()? } else { Vec::new() };
         let filter = if self.eat_keyword("where") { Some(self.parse_expr()?) } else { None };
         let filter = if using.is_empty() {

@@ -407,9 +407,7 @@ impl Parser<'_> {
     /// Parses the name after COLLATE. Text is always compared bytewise, so only collations that do
     /// the same are accepted.
     fn parse_collation(&mut self) -> SqlResult<()> {
-        if self.eat_keyword("pg_catalog") {
-            self.expect_symbol(".")?;
-        }
+        self.skip_schema("pg_catalog");
         let name = self.parse_ident("a collation")?;
         if is_bytewise_collation(&name.text) {
             return Ok(());

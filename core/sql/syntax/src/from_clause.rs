@@ -202,6 +202,8 @@ impl Parser<'_> {
         } else {
             self.eat_ident()
         };
+        let table = if let TableRefKind::Named(name) = &kind { Some(name) } else { None };
+        self.note_relation(table, alias.as_ref());
         let has_column_aliases = alias.is_some() && self.at_symbol("(");
         if matches!(kind, TableRefKind::Functions { .. }) {
             self.reject_column_definitions()?;

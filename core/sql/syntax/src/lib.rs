@@ -53,6 +53,7 @@ mod normalize;
 mod parameter;
 mod partitions;
 mod primary;
+mod qualified_columns;
 mod query;
 mod quote;
 mod requote;
@@ -126,6 +127,7 @@ struct Parser<'t> {
     visible_ctes: Vec<String>,
     /// The tables that have been read under a name with a schema, such as `public.t`.
     qualified_sources: Vec<Ident>,
+    qualified_columns: qualified_columns::QualifiedColumns,
     /// Height of the tallest expression tree so far in the current query. A subquery's height
     /// counts toward that of the expression that contains it.
     max_expr_height: u16,
@@ -235,6 +237,7 @@ impl<'t> Parser<'t> {
             new_row_name: None,
             visible_ctes: Vec::new(),
             qualified_sources: Vec::new(),
+            qualified_columns: qualified_columns::QualifiedColumns::default(),
             max_expr_height: 0,
             parameters: None,
         })
@@ -249,6 +252,7 @@ impl<'t> Parser<'t> {
             }
             let start = self.peek().span;
             let statement = self.parse_statement()?;
+            core::mem::take(&mut self.qualified_columns).check()?;
             statements.push(ParsedStatement { statement, span: start.through(self.prev_span()) });
             if self.peek().kind != TokenKind::Eof && !self.at_symbol(";") {
                 return Err(self.unexpected("the end of the statement"));
@@ -461,10 +465,14 @@ impl<'t> Parser<'t> {
         self.eat_ident().ok_or_else(|| self.unexpected(&format!("the name of {description}")))
     }
 
-    /// Accepts an optional `public.` qualifier; there is no other schema.
     fn parse_table_name(&mut self) -> SqlResult<Ident> {
+        self.parse_qualified_name("a table")
+    }
+
+    /// Accepts an optional `public.` qualifier; there is no other schema.
+    fn parse_qualified_name(&mut self, description: &str) -> SqlResult<Ident> {
         self.skip_schema("public");
-        let name = self.parse_ident("a table")?;
+        let name = self.parse_ident(description)?;
         if self.at_symbol(".") {
             return Err(self.refusal(&format!("schema \"{}\"", name.text)));
         }

@@ -33,13 +33,16 @@ impl Parser<'_> {
     }
 
     pub(crate) fn parse_set_constraints(&mut self) -> SqlResult<Statement> {
-        if self.eat_keywords(&["all", "deferred"]) {
-            Ok(Statement::SetConstraints { deferred: true })
-        } else if self.eat_keywords(&["all", "immediate"]) {
-            Ok(Statement::SetConstraints { deferred: false })
+        let names = if self.eat_keyword("all") {
+            Vec::new()
         } else {
-            Err(self.refusal("SET CONSTRAINTS with a list of names"))
+            self.parse_comma_separated(|parser| parser.parse_qualified_name("a constraint"))?
+        };
+        let deferred = self.eat_keyword("deferred");
+        if !deferred && !self.eat_keyword("immediate") {
+            return Err(self.unexpected("DEFERRED or IMMEDIATE"));
         }
+        Ok(Statement::SetConstraints { names, deferred })
     }
 
     /// Parses VACUUM, REINDEX or CHECKPOINT, as `command_tag` says. Of their options, only ANALYZE

@@ -41,6 +41,10 @@ fn hexadecimal_value(digits: &str, negative: bool, dialect: Dialect) -> Option<i
 
 impl Parser<'_> {
     pub(crate) fn parse_primary(&mut self) -> SqlResult<Expr> {
+        if self.peek_nth(3).kind == TokenKind::Symbol("(") {
+            // The schema of a function.
+            self.skip_schema("pg_catalog");
+        }
         let start = self.peek().span;
         match &self.peek().kind {
             TokenKind::Number => self.parse_number(/* negative */ false, start),
@@ -174,13 +178,6 @@ impl Parser<'_> {
             "case" => self.parse_case(),
             "current" if self.is_keyword_at(1, "of") => Err(self.refusal("WHERE CURRENT OF")),
             "variadic" if is_postgres => Err(unsupported("a VARIADIC argument").with_span(start)),
-            "pg_catalog"
-                if self.peek_nth(1).kind == TokenKind::Symbol(".")
-                    && self.peek_nth(3).kind == TokenKind::Symbol("(") =>
-            {
-                self.pos += 2; // Skips the schema of a function.
-                self.parse_primary()
-            }
             "array" if self.at_array_constructor() => self.parse_array_constructor(),
             "row" if is_call && is_postgres => self.parse_row_constructor(),
             "values" if is_call && self.new_row_name.is_some() => self.parse_new_row_value(),
@@ -276,7 +273,7 @@ impl Parser<'_> {
     }
 
     fn parse_column_ref(&mut self) -> SqlResult<Expr> {
-        self.skip_column_schema();
+        self.skip_column_schema()?;
         let name = self.parse_ident("a column")?;
         let start = name.span;
         let kind = if self.eat_symbol(".") {

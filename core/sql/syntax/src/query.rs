@@ -153,14 +153,6 @@ impl Parser<'_> {
         !self.dialect.is_sqlite() && (is_end || self.at_any_keyword(&clauses))
     }
 
-    /// Skips the schema in `public.table.column`.
-    pub(crate) fn skip_column_schema(&mut self) {
-        let is_dot = |offset| self.peek_nth(offset).kind == TokenKind::Symbol(".");
-        if self.at_keyword("public") && is_dot(1) && is_dot(3) {
-            self.pos += 2;
-        }
-    }
-
     /// Parses an optional ASC, DESC or `USING operator`. Returns whether the order is descending.
     fn parse_sort_direction(&mut self) -> SqlResult<bool> {
         if !self.eat_keyword("using") {
@@ -262,7 +254,7 @@ impl Parser<'_> {
         if self.eat_symbol("*") {
             return Ok(SelectItem::Star(None, span));
         }
-        self.skip_column_schema();
+        self.skip_column_schema()?;
         let is_dotted = matches!(self.peek_nth(1).kind, TokenKind::Symbol("."));
         if is_dotted && matches!(self.peek_nth(2).kind, TokenKind::Symbol("*")) {
             let table = self.parse_ident("a table")?;

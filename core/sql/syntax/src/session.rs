@@ -120,7 +120,11 @@ impl Parser<'_> {
             return Ok(SessionCommand::Set { name, value: None, is_local });
         }
         let start = self.peek().span;
-        let text = self.parse_comma_separated(Self::parse_option_value)?.join(", ");
+        let text = if name.text == "timezone" && !has_operator && self.at_keyword("interval") {
+            self.parse_zone_interval()?
+        } else {
+            self.parse_comma_separated(Self::parse_option_value)?.join(", ")
+        };
         let value = Some(Ident { text, span: start.through(self.prev_span()) });
         Ok(SessionCommand::Set { name, value, is_local })
     }

@@ -37,8 +37,9 @@ pub enum Statement {
     /// ANALYZE of these tables, or of all if there are none.
     Analyze(Vec<Ident>),
     Truncate(Truncate),
-    /// SET CONSTRAINTS ALL.
     SetConstraints {
+        /// Empty for SET CONSTRAINTS ALL.
+        names: Vec<Ident>,
         deferred: bool,
     },
     Maintenance(Maintenance),

@@ -12,7 +12,7 @@ use shardlab_sql_value::{SqlResult, Type};
 impl Parser<'_> {
     /// Whether `name(`, `pg_catalog.name(` or ROWS FROM is next.
     pub(crate) fn at_table_functions(&self) -> bool {
-        let name_tokens = if self.at_keyword("pg_catalog") { 3 } else { 1 };
+        let name_tokens = if self.at_schema("pg_catalog") { 3 } else { 1 };
         self.peek_nth(name_tokens).kind == TokenKind::Symbol("(")
             || self.at_keyword("rows") && self.is_keyword_at(1, "from")
     }
@@ -57,9 +57,7 @@ impl Parser<'_> {
 
     /// Parses one call. As in PostgreSQL, `unnest(a, b)` stands for `unnest(a), unnest(b)`.
     fn parse_table_function(&mut self) -> SqlResult<Vec<Expr>> {
-        if self.eat_keyword("pg_catalog") {
-            self.expect_symbol(".")?;
-        }
+        self.skip_schema("pg_catalog");
         let expr = self.parse_primary()?;
         match expr.kind {
             ExprKind::Call(call) if call.name.text == "unnest" && call.arguments.len() > 1 => {

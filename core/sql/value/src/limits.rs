@@ -124,5 +124,5 @@ pub const MAX_PARTITION_KEY_COLUMNS: usize = 32;
 /// Constraints and indexes per table.
 pub const MAX_CONSTRAINTS: usize = 500;
 
-/// Open cursors in a transaction. Each holds the whole result of its query.
+/// Open cursors in a session. Each holds the whole result of its query.
 pub const MAX_CURSORS: usize = 32;

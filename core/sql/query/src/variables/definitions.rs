@@ -4,6 +4,7 @@
 //! have no effect here. A value is refused if it would change PostgreSQL's results, as
 //! `DateStyle = 'German'` would.
 
+use super::time_zone;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -32,6 +33,8 @@ enum Domain {
     Fixed(&'static [&'static str]),
     /// Any list that includes `public`, the only schema.
     SearchPath,
+    /// Any way to write UTC.
+    TimeZone,
     ReadOnly,
 }
 
@@ -44,7 +47,7 @@ pub(super) static DEFINITIONS: &[Definition] = &[
     define("search_path", "\"$user\", public", Domain::SearchPath),
     define("client_encoding", "UTF8", Domain::Fixed(&["utf-8", "unicode", "'utf-8'"])),
     define("DateStyle", "ISO, MDY", Domain::Fixed(&["iso", "iso,mdy", "mdy", "iso, us"])),
-    define("TimeZone", "UTC", Domain::OneOf(&["UTC", "Etc/UTC", "GMT", "Etc/GMT", "+00:00"])),
+    define("TimeZone", "UTC", Domain::TimeZone),
     define("extra_float_digits", "1", Domain::OneOf(&["1", "2", "3"])),
     define("client_min_messages", "notice", Domain::OneOf(&["log", "notice", "warning", "error"])),
     define(
@@ -160,6 +163,7 @@ impl Definition {
                 spellings.iter().chain([default]).find(is_value).map(|_| (*default).into())
             }
             Domain::SearchPath => search_path(value),
+            Domain::TimeZone => time_zone::canonical_utc(value)?.map(String::from),
             Domain::ReadOnly => None,
         };
         canonical.ok_or_else(|| match domain {

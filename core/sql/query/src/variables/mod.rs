@@ -8,6 +8,7 @@
 //! as `app.tenant`, is a *custom variable*, which needs no definition and accepts any text.
 
 mod definitions;
+mod time_zone;
 
 use alloc::collections::BTreeMap;
 use alloc::format;

@@ -4,7 +4,9 @@
 
 use crate::gateway::connections::session::Session;
 use crate::gateway::transactions::transaction::TxnStatus;
-use crate::gateway::{Cluster, Footprint, PreparedStatement, PreparedStatements};
+use crate::gateway::{
+    Cluster, ColumnDescription, ConstraintModes, Footprint, PreparedStatement, PreparedStatements,
+};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -51,6 +53,21 @@ impl Cluster {
 
     pub fn prepared_statements(&mut self, session: u32) -> &mut PreparedStatements {
         &mut self.session(session).statements
+    }
+
+    /// The result columns of one of the session's cursors, or `None` if it is not open.
+    pub fn cursor_columns(&mut self, session: u32, name: &str) -> Option<Vec<ColumnDescription>> {
+        self.session(session).cursors.columns(name)
+    }
+
+    /// Closes a cursor if it is open. Unlike CLOSE, this also works in a failed block.
+    pub fn close_cursor(&mut self, session: u32, name: &str) {
+        self.session(session).cursors.close(name);
+    }
+
+    /// The effect of SET CONSTRAINTS on the session's transaction.
+    pub fn constraint_modes(&mut self, session: u32) -> &mut ConstraintModes {
+        &mut self.session(session).txn.constraint_modes
     }
 
     /// The variables that the session's next statement will see.

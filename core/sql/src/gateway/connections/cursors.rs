@@ -1,11 +1,14 @@
 //! SQL cursors: DECLARE, FETCH, MOVE and CLOSE. DECLARE runs its query to completion, and the
-//! transaction holds the rows at the gateway. FETCH and MOVE only change a position in those rows,
-//! so the shards keep no state for a cursor.
+//! session holds the rows at the gateway. FETCH and MOVE only change a position in those rows, so
+//! the shards keep no state for a cursor.
+//!
+//! A cursor closes when its transaction ends, unless it was declared WITH HOLD and the transaction
+//! commits. Django, for example, iterates over such a cursor in autocommit mode.
 
 use super::describe::{ColumnDescription, ColumnLists};
+use super::session::Session;
 use crate::gateway::Reply;
 use crate::gateway::transactions::control::no_transaction_error;
-use crate::gateway::transactions::transaction::Transaction;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -15,10 +18,10 @@ use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::cursor::{CursorCommand, FetchDirection};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::limits::MAX_CURSORS;
-use shardlab_sql_value::memory::row_bytes;
+use shardlab_sql_value::memory::{MemoryBudget, row_bytes};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
 
-/// The cursors of one transaction, by name.
+/// The cursors of one session, by name.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cursors {
     open: BTreeMap<String, Cursor>,
@@ -42,8 +45,21 @@ struct Cursor {
     /// after the last.
     position: i64,
     can_scroll: bool,
+    lifetime: Lifetime,
     /// The number of savepoints that precede the declaration.
     savepoint_count: usize,
+}
+
+/// The event that closes a cursor, unless the client closes it earlier.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Lifetime {
+    /// The end of the running transaction.
+    #[default]
+    Transaction,
+    /// A rollback of the running transaction, which has declared the cursor WITH HOLD.
+    UntilRollback,
+    /// The end of the session, because the transaction of a cursor WITH HOLD has committed.
+    Session,
 }
 
 fn tagged(command_tag: &str) -> Reply {
@@ -85,10 +101,15 @@ impl Cursor {
     }
 }
 
-impl Transaction {
+impl Session {
     /// Directs the result of the next query into a new cursor.
-    pub(crate) fn declare_cursor(&mut self, name: &Ident, can_scroll: bool) -> SqlResult<()> {
-        if !self.in_block {
+    pub(crate) fn declare_cursor(
+        &mut self,
+        name: &Ident,
+        can_scroll: bool,
+        lifetime: Lifetime,
+    ) -> SqlResult<()> {
+        if !self.txn.in_block && lifetime == Lifetime::Transaction {
             return Err(no_transaction_error("DECLARE CURSOR"));
         }
         if self.cursors.open.contains_key(&name.text) {
@@ -96,11 +117,15 @@ impl Transaction {
             return Err(SqlError::at(SqlState::DuplicateCursor, name.span, message));
         }
         if self.cursors.open.len() >= MAX_CURSORS {
-            let message = format!("transaction has {MAX_CURSORS} open cursors");
+            let message = format!("session has {MAX_CURSORS} open cursors");
             return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
         }
-        let cursor =
-            Cursor { can_scroll, savepoint_count: self.savepoints.len(), ..Cursor::default() };
+        let cursor = Cursor {
+            can_scroll,
+            lifetime,
+            savepoint_count: self.txn.savepoints.len(),
+            ..Cursor::default()
+        };
         self.cursors.pending = Some(PendingCursor { name: name.text.clone(), cursor });
         Ok(())
     }
@@ -109,17 +134,43 @@ impl Transaction {
 impl Cursors {
     /// Returns the client's reply to a statement that has produced `result`. If the statement was a
     /// DECLARE, the rows go into the new cursor instead of the reply.
-    pub(crate) fn capture(&mut self, result: Reply) -> Reply {
-        let Some(PendingCursor { name, cursor }) = self.pending.take() else { return result };
+    ///
+    /// **Invariant:** the open cursors fit into `memory_limit`. Every statement is charged for them,
+    /// so not even CLOSE could run otherwise.
+    pub(crate) fn capture(&mut self, result: Reply, memory_limit: u64) -> SqlResult<Reply> {
+        let Some(PendingCursor { name, cursor }) = self.pending.take() else { return Ok(result) };
         let reply = Reply { traffic: result.traffic, ..tagged("DECLARE CURSOR") };
         let bytes = result.rows.iter().map(|row| row_bytes(row)).sum();
+        MemoryBudget::new(memory_limit).charge(self.memory_bytes() + bytes)?;
         self.open.insert(name, Cursor { result: result.into(), bytes, ..cursor });
-        reply
+        Ok(reply)
     }
 
-    /// The memory of all open cursors, which later statements of the transaction cannot use.
+    /// The memory of all open cursors, which later statements cannot use.
     pub(crate) fn memory_bytes(&self) -> u64 {
         self.open.values().map(|cursor| cursor.bytes).sum()
+    }
+
+    /// Closes the cursors that do not outlive the transaction that has just ended.
+    pub(crate) fn end_transaction(&mut self, is_rolled_back: bool) {
+        self.pending = None;
+        self.open.retain(|_, cursor| {
+            if cursor.lifetime == Lifetime::UntilRollback && !is_rolled_back {
+                cursor.lifetime = Lifetime::Session;
+                cursor.savepoint_count = 0;
+            }
+            cursor.lifetime == Lifetime::Session
+        });
+    }
+
+    /// Whether the running transaction has declared a cursor WITH HOLD that is still open.
+    pub(crate) fn has_new_holdable(&self) -> bool {
+        self.open.values().any(|cursor| cursor.lifetime == Lifetime::UntilRollback)
+    }
+
+    /// Closes a cursor, and returns whether it was open.
+    pub(crate) fn close(&mut self, name: &str) -> bool {
+        self.open.remove(name).is_some()
     }
 
     /// Closes the cursors that were declared after the savepoint at `position`, including one whose
@@ -138,10 +189,10 @@ impl Cursors {
         }
     }
 
-    /// The columns of a cursor's rows; empty if no such cursor is open.
-    pub(crate) fn columns(&self, name: &Ident) -> Vec<ColumnDescription> {
-        let Some(Cursor { result, .. }) = self.open.get(&name.text) else { return Vec::new() };
-        ColumnLists { names: &result.columns, types: &result.column_types }.to_columns()
+    /// The columns of a cursor's rows, or `None` if no such cursor is open.
+    pub(crate) fn columns(&self, name: &str) -> Option<Vec<ColumnDescription>> {
+        let Cursor { result, .. } = self.open.get(name)?;
+        Some(ColumnLists { names: &result.columns, types: &result.column_types }.to_columns())
     }
 
     fn get_mut(&mut self, name: &Ident) -> SqlResult<&mut Cursor> {
@@ -154,7 +205,7 @@ impl Cursors {
             CursorCommand::Declare { .. } => return Err(protocol_error()),
             CursorCommand::Fetch(name, direction) => {
                 let rows = self.get_mut(name)?.fetch(*direction)?;
-                let described = self.columns(name).into_iter();
+                let described = self.columns(&name.text).into_iter().flatten();
                 let (columns, column_types) =
                     described.map(|column| (column.name, column.data_type)).unzip();
                 let reply = tagged(&format!("FETCH {}", rows.len()));
@@ -164,7 +215,7 @@ impl Cursors {
                 tagged(&format!("MOVE {}", self.get_mut(name)?.fetch(*direction)?.len()))
             }
             CursorCommand::Close(Some(name)) => {
-                if self.open.remove(&name.text).is_none() {
+                if !self.close(&name.text) {
                     return Err(unknown_cursor(name));
                 }
                 tagged("CLOSE CURSOR")

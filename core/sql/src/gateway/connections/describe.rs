@@ -143,7 +143,9 @@ impl SessionContext<'_> {
                     self.describe_statement(query)?;
                     Ok(Vec::new())
                 }
-                CursorCommand::Fetch(name, _) => Ok(self.session.txn.cursors.columns(name)),
+                CursorCommand::Fetch(name, _) => {
+                    Ok(self.session.cursors.columns(&name.text).unwrap_or_default())
+                }
                 _ => Ok(Vec::new()),
             },
             Statement::OnShard(_, inner) => self.describe_statement(inner),

@@ -4,6 +4,7 @@
 //! session on first use. Sessions exist only in memory, so the clients of a gateway that crashes
 //! lose their variables, prepared statements and open transactions.
 
+use super::cursors::Cursors;
 use super::options::SessionOptions;
 use crate::gateway::dml::sequence_calls::SessionSequences;
 use crate::gateway::jobs::JobRunner;
@@ -30,6 +31,7 @@ pub(crate) struct Session {
     /// The variables at BEGIN and at each savepoint, or before a `set_config` outside a block.
     pub(crate) saved_variables: Vec<Rc<Variables>>,
     pub(crate) statements: PreparedStatements,
+    pub(crate) cursors: Cursors,
     pub(crate) footprint: Footprint,
     pub(crate) txn: Transaction,
     /// The catalog with which the running statement was planned.

@@ -3,6 +3,7 @@
 //! savepoint, and a rollback restores them. The sharding options (`SessionOptions`) are also
 //! changed with SET, but a rollback leaves them as they are.
 
+use super::cursors::Cursors;
 use super::options::SessionOptions;
 use super::session::Session;
 use super::show::show;
@@ -117,9 +118,9 @@ impl Session {
         Ok(())
     }
 
-    /// Drops the saved variables after the statement that ends a block. They are needed until then,
-    /// because a COMMIT or PREPARE TRANSACTION that fails rolls the block back.
-    pub(crate) fn release_saved_variables(&mut self, is_rolled_back: bool) {
+    /// Drops the saved variables and the cursors after the statement that ends a transaction. Their
+    /// fate is open until then, because a COMMIT or PREPARE TRANSACTION that fails rolls it back.
+    pub(crate) fn release_transaction_state(&mut self, is_rolled_back: bool) {
         if self.txn.in_block {
             return;
         }
@@ -127,6 +128,7 @@ impl Session {
             Rc::make_mut(&mut self.variables).restore(saved);
         }
         self.saved_variables.clear();
+        self.cursors.end_transaction(is_rolled_back);
     }
 
     fn reset_all(&mut self) {
@@ -188,7 +190,7 @@ impl SessionContext<'_> {
                 "DISCARD ALL"
             }
             SessionCommand::Cursor(command) => {
-                return session.txn.cursors.run(command).map(JobState::Done);
+                return session.cursors.run(command).map(JobState::Done);
             }
             SessionCommand::DiscardPlans => "DISCARD PLANS",
         }))
@@ -209,6 +211,7 @@ impl SessionContext<'_> {
         }
         self.session.reset_all();
         self.session.statements.clear();
+        self.session.cursors = Cursors::default();
         self.session.sequences = SessionSequences::default();
         Ok(())
     }

@@ -15,7 +15,6 @@
 use super::generated_sql::{column, expr, ident, key_predicate, select_for_key_share, update};
 use super::write::{RowChanges, WriteCommand};
 use crate::gateway::SessionContext;
-use crate::gateway::state::JobState;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -23,7 +22,6 @@ use shardlab_sql_query::catalog::{ChildKey, ForeignKeyConstraint, Table};
 use shardlab_sql_query::executor::KeyInterner;
 use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_syntax::ast::{CaseArm, Expr, ExprKind, FunctionCall};
-use shardlab_sql_syntax::schema::Deferral;
 use shardlab_sql_syntax::statement::{Assignment, Delete, ReferentialAction, Statement};
 use shardlab_sql_value::{
     Dialect, Row, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity,
@@ -47,6 +45,18 @@ pub(crate) struct ForeignKeyId {
     parent: TableId,
     /// The IDs of the child's columns, followed by those of the parent's.
     column_ids: Vec<u32>,
+}
+
+impl ForeignKeyId {
+    pub(super) fn new(child: &Table, parent: &Table, key: &ForeignKeyConstraint) -> Self {
+        let own = key.columns.iter().map(|position| &child.columns[*position]);
+        let referenced = key.referenced_columns.iter().map(|position| &parent.columns[*position]);
+        Self {
+            child: child.created_at,
+            parent: parent.created_at,
+            column_ids: own.chain(referenced).map(|column| column.id).collect(),
+        }
+    }
 }
 
 impl ForeignKeyAction {
@@ -257,14 +267,7 @@ struct Link<'c> {
 
 impl Link<'_> {
     fn id(&self) -> ForeignKeyId {
-        let own = self.key.columns.iter().map(|position| &self.child.columns[*position]);
-        let referenced =
-            self.key.referenced_columns.iter().map(|position| &self.parent.columns[*position]);
-        ForeignKeyId {
-            child: self.child.created_at,
-            parent: self.parent.created_at,
-            column_ids: own.chain(referenced).map(|column| column.id).collect(),
-        }
+        ForeignKeyId::new(self.child, self.parent, self.key)
     }
 
     /// Whether the child's columns may round or shorten a key of the parent when they store it.
@@ -478,12 +481,6 @@ impl Link<'_> {
 }
 
 impl SessionContext<'_> {
-    fn is_deferred(&self, key: &ForeignKeyConstraint) -> bool {
-        let is_initially_deferred = key.deferral == Deferral::InitiallyDeferred;
-        key.deferral != Deferral::NotDeferrable
-            && self.session.txn.defers_constraints.unwrap_or(is_initially_deferred)
-    }
-
     fn link<'c>(
         &self,
         child: &'c Rc<Table>,
@@ -495,7 +492,7 @@ impl SessionContext<'_> {
             parent,
             key,
             is_compound: self.session.txn.compound.is_some(),
-            is_deferred: self.is_deferred(key),
+            is_deferred: self.session.txn.constraint_modes.is_deferred(child, key),
             dialect: self.gateway.settings.dialect,
         }
     }
@@ -522,16 +519,6 @@ impl SessionContext<'_> {
         let link =
             to_parent.map(|key| self.link(child, parent, key)).find(|link| link.id() == *id)?;
         Some(link.require_parents(keys, /* may_be_unused */ true, error))
-    }
-
-    /// Runs SET CONSTRAINTS ALL. IMMEDIATE runs the deferred checks now. They also stay queued,
-    /// since ROLLBACK TO may undo the writes that satisfied them.
-    pub(crate) fn set_constraints(&mut self, deferred: bool) -> JobState {
-        let txn = &mut self.session.txn;
-        txn.defers_constraints = Some(deferred);
-        let checks =
-            if deferred { Vec::new() } else { txn.deferred_checks.iter().rev().cloned().collect() };
-        JobState::Script(checks, "SET CONSTRAINTS")
     }
 
     /// Returns the checks and cascades that `change` requires, in the order in which they must run.

@@ -11,7 +11,7 @@
 //!    `on_conflict` and `duplicates` deal with keys that are taken, and `global_index` adds the
 //!    index entries.
 //! 4. `foreign_keys` lists the checks and cascades, which run as further statements. It builds them
-//!    with `generated_sql`.
+//!    with `generated_sql`. `constraint_modes` says which checks wait for the commit.
 //!
 //! If the shards can do all the work of an UPDATE or DELETE alone, `pushdown` sends them the
 //! statement instead.
@@ -22,6 +22,7 @@
 //! The crate root defines the terms.
 
 pub(super) mod column_defaults;
+pub(super) mod constraint_modes;
 pub(super) mod cte;
 mod duplicates;
 pub(super) mod foreign_keys;

@@ -35,6 +35,7 @@ impl SessionContext<'_> {
             Control::Commit | Control::Rollback | Control::Prepare(_) => {
                 self.session.trace.txn = txn.id;
                 self.abort_txn();
+                self.session.cursors.end_transaction(/* is_rolled_back */ true);
                 "ROLLBACK"
             }
             Control::Savepoint(_) if !in_block => return Err(no_transaction_error("SAVEPOINT")),
@@ -73,6 +74,7 @@ impl SessionContext<'_> {
             }
             Control::Release(name) => {
                 txn.release_savepoint(&name.text)?;
+                self.session.cursors.release_savepoint(txn.savepoints.len());
                 "RELEASE"
             }
             Control::FinishPrepared { .. } if in_block => {
@@ -108,6 +110,10 @@ impl SessionContext<'_> {
         if !txn.deferred_checks.is_empty() {
             self.session.trace.txn = txn.id;
             return Err(unsupported("PREPARE TRANSACTION with deferred constraints"));
+        }
+        if self.session.cursors.has_new_holdable() {
+            self.session.trace.txn = txn.id;
+            return Err(unsupported("PREPARE TRANSACTION with a cursor WITH HOLD"));
         }
         let done = command_complete("PREPARE TRANSACTION");
         let register = JobState::Commit(CommitPhase::Register(name.into()), done.into());

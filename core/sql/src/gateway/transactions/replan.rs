@@ -97,10 +97,10 @@ impl StatementStart {
             cx.session.txn.leases.truncate(cx.session.txn.earlier_leases);
         } else {
             // The client has seen nothing of the transaction, so it may as well begin anew.
-            let Transaction { modes, savepoints, defers_constraints, .. } = cx.session.txn.clone();
+            let Transaction { modes, savepoints, constraint_modes, .. } = cx.session.txn.clone();
             cx.abort_txn();
             cx.session.txn =
-                Transaction { modes, defers_constraints, savepoints, ..Transaction::default() };
+                Transaction { modes, constraint_modes, savepoints, ..Transaction::default() };
         }
         let session = &mut *cx.session;
         session.txn.in_block = self.in_block;

@@ -12,7 +12,7 @@
 //! The crate root defines *participant*, *primary*, *certifier* and the other terms.
 
 use crate::gateway::SessionContext;
-use crate::gateway::connections::cursors::Cursors;
+use crate::gateway::dml::constraint_modes::ConstraintModes;
 use crate::gateway::dml::foreign_keys::ForeignKeyAction;
 use crate::gateway::dml::substatements::CompoundStatement;
 use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
@@ -63,8 +63,7 @@ pub(crate) struct Transaction {
     pub(crate) has_foreign_key_actions: bool,
     /// Foreign key checks to run before the commit.
     pub(crate) deferred_checks: Vec<ForeignKeyAction>,
-    /// Whether the latest SET CONSTRAINTS ALL said DEFERRED; `None` if there was none.
-    pub(crate) defers_constraints: Option<bool>,
+    pub(crate) constraint_modes: ConstraintModes,
     /// A check for referencing rows is running, which may lock rows that `conflict_snapshot`
     /// misses.
     pub(crate) is_checking_children: bool,
@@ -89,7 +88,6 @@ pub(crate) struct Transaction {
     /// The sequence numbers whose locks and writes have been undone.
     pub(crate) rolled_back: SeqSet,
     pub(crate) savepoints: Vec<Savepoint>,
-    pub(crate) cursors: Cursors,
     /// The live transactions according to the survey that has just finished.
     pub(crate) surveyed: Option<LiveTxns>,
     /// Metadata requests to send along with the next round. Only their errors matter, except that
@@ -102,7 +100,7 @@ pub(crate) struct Transaction {
 pub(crate) struct Savepoint {
     name: String,
     last_seq: u32,
-    defers_constraints: Option<bool>,
+    constraint_modes: ConstraintModes,
     /// The access mode, which SET TRANSACTION can change after the savepoint.
     read_only: Option<bool>,
 }
@@ -140,9 +138,12 @@ impl Transaction {
     }
 
     pub(super) fn add_savepoint(&mut self, name: String) {
-        let Self { last_seq, defers_constraints, .. } = *self;
-        let read_only = self.modes.read_only;
-        self.savepoints.push(Savepoint { name, last_seq, defers_constraints, read_only });
+        self.savepoints.push(Savepoint {
+            name,
+            last_seq: self.last_seq,
+            constraint_modes: self.constraint_modes.clone(),
+            read_only: self.modes.read_only,
+        });
     }
 
     /// The position of the latest savepoint with this name.
@@ -162,7 +163,6 @@ impl Transaction {
             // The default is spelled out, since SHOW would otherwise go on reporting the last mode.
             self.modes.read_only = Some(earlier_mode.unwrap_or(false));
         }
-        self.cursors.release_savepoint(position);
         self.savepoints.truncate(position);
         Ok(())
     }
@@ -334,11 +334,12 @@ impl SessionContext<'_> {
     pub(super) fn roll_back_to_savepoint(&mut self, name: &str) -> SqlResult<()> {
         let txn = &mut self.session.txn;
         let position = txn.savepoint_position(name)?;
-        let Savepoint { last_seq, defers_constraints, read_only, .. } = txn.savepoints[position];
-        txn.cursors.roll_back_to_savepoint(position);
+        let Savepoint { last_seq, constraint_modes, read_only, .. } =
+            txn.savepoints[position].clone();
+        self.session.cursors.roll_back_to_savepoint(position);
         txn.savepoints.truncate(position + 1);
         txn.status = TxnStatus::Running;
-        txn.defers_constraints = defers_constraints;
+        txn.constraint_modes = constraint_modes;
         txn.modes.read_only = read_only;
         self.roll_back_after(last_seq);
         Ok(())

@@ -99,6 +99,26 @@ fn cursors() {
 }
 
 #[test]
+fn held_cursors() {
+    check_fixture("held_cursors", include_str!("postgres_fixtures/held_cursors.sql"));
+}
+
+#[test]
+fn constraint_modes() {
+    check_fixture("constraint_modes", include_str!("postgres_fixtures/constraint_modes.sql"));
+}
+
+#[test]
+fn schema_qualifiers() {
+    check_fixture("schema_qualifiers", include_str!("postgres_fixtures/schema_qualifiers.sql"));
+}
+
+#[test]
+fn zone_intervals() {
+    check_fixture("zone_intervals", include_str!("postgres_fixtures/zone_intervals.sql"));
+}
+
+#[test]
 fn named_time_zones() {
     check_fixture("named_time_zones", include_str!("postgres_fixtures/named_time_zones.sql"));
 }
