@@ -10,11 +10,10 @@
 //!
 //! The crate root defines *batch*, *block* and *pipeline*.
 
-use crate::driver_queries;
 use crate::engine::{Engine, wait_for, yield_once};
 use crate::extended::Portal;
 use crate::interrupt::has_passed;
-use crate::response::{error_response, protocol_error, unsupported};
+use crate::response::{error_response, protocol_error, suggest_recording, unsupported};
 use crate::transaction::Transaction;
 use crate::transport::{Transport, is_cancelable};
 use crate::types::{Field, Format};
@@ -50,8 +49,8 @@ const REPORTED_VARIABLES: [&str; 12] = [
     "TimeZone",
 ];
 
-/// The protocol state of one client, which lives on the engine's thread. The modules `copy`,
-/// `engine`, `extended`, `response` and `transaction` each add methods to this type.
+/// The protocol state of one client, which lives on the engine's thread. The other modules that
+/// handle requests add their methods to this type.
 pub(crate) struct Connection<'e> {
     /// The engine that all connections share. A borrow must not be held across an `await`, since
     /// the other connections run in the meantime.
@@ -125,7 +124,7 @@ impl<'e> Connection<'e> {
                 }
                 request if request.is_extended_query() => {
                     if let Err(error) = self.extended_request(request).await {
-                        self.fail(&error);
+                        self.fail(error);
                         self.awaits_sync = true;
                         self.flush().await;
                     }
@@ -185,7 +184,8 @@ impl<'e> Connection<'e> {
                 _ => settings.push(StartupSetting { name, value }),
             }
         }
-        let variables = Variables::for_client(self.id, user, database.unwrap_or(user), &settings)?;
+        let variables = Variables::for_client(self.id, user, database.unwrap_or(user), &settings)
+            .map_err(suggest_recording)?;
         *self.cluster().variables(self.id) = Rc::new(variables);
         // A client that asks for a newer minor version or for protocol extensions (`_pq_.`) is told
         // that the server speaks only version 3.0, without those extensions.
@@ -202,7 +202,7 @@ impl<'e> Connection<'e> {
     /// Runs the statements of a Query message in order, and stops at the first error. The whole
     /// text is parsed first, so nothing runs if any statement has a syntax error.
     async fn simple_query(&mut self, text: &str) -> SqlResult<()> {
-        let substitute = driver_queries::substitute(text, self.cluster().gateway().catalog());
+        let substitute = self.substitute_driver_query(text);
         let text = substitute.as_deref().unwrap_or(text);
         self.source = text.into();
         let statements =
@@ -213,6 +213,9 @@ impl<'e> Connection<'e> {
         for ParsedStatement { statement, span } in &statements {
             let text = &text[span.start as usize..span.end as usize];
             let is_batched = statements.len() > 1;
+            if !is_batched {
+                self.check_explicit_block(statement)?;
+            }
             let reply = self.run_statement(statement, text, is_batched).await?;
             let columns = reply.columns.iter().zip(&reply.column_types);
             let fields: Vec<_> = columns
@@ -232,22 +235,22 @@ impl<'e> Connection<'e> {
 
     /// Aborts the session's transaction and sends the error. A warning precedes the error if the
     /// batch has run DDL, which stays in effect.
-    fn fail(&mut self, error: &SqlError) {
+    fn fail(&mut self, error: SqlError) {
         self.cluster().fail_session(self.id);
         if self.batch_has_ddl {
             self.send_warning(&unsupported("rolling back DDL"));
         }
-        self.send(&error_response("ERROR", error, &self.source));
+        self.send(&error_response("ERROR", &suggest_recording(error), &self.source));
     }
 
     /// Ends a simple query or a pipeline, and tells the client to send the next.
     async fn finish_cycle(&mut self, result: SqlResult<()>) {
         // Failing first makes an implicit block roll back instead of committing.
         if let Err(error) = result {
-            self.fail(&error);
+            self.fail(error);
         }
         if let Err(error) = self.end_implicit_block().await {
-            self.fail(&error);
+            self.fail(error);
         }
         let status = match self.block() {
             Some(block) if block.has_failed => TransactionStatus::Error,

@@ -7,22 +7,33 @@
 //! clause that defines `pg_class` from the names in the current schema, and its calls to catalog
 //! functions are replaced with constants.
 
+use crate::connection::Connection;
 use crate::response::unsupported;
 use crate::types::TYPES;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::scanner::Syntax;
+use shardlab_sql::parse::scanner::{Class, Syntax, scan};
 use shardlab_sql::{SqlResult, Value, quote_literal};
 
-/// asyncpg's pool releases advisory locks, cursors and channels, none of which exist here.
+/// asyncpg's pool also releases advisory locks and channels, which do not exist here.
 const POOL_RESET: &str = "SELECT pg_advisory_unlock_all();\nCLOSE ALL;\nUNLISTEN *;\nRESET ALL;";
 /// The start of asyncpg's type introspection query, which `array_types` replaces.
 const ASYNCPG_TYPES: &str = "WITH RECURSIVE typeinfo_tree(";
+/// Before that query, asyncpg turns off JIT compilation, which the engine does not have.
+const ASYNCPG_JIT: &str =
+    "SELECT current_setting('jit') AS cur, set_config('jit', 'off', false) AS new";
+/// The start of the query with which Sequelize looks for the types that have no fixed OID. There are
+/// none, because enums are described as `text`.
+const SEQUELIZE_TYPES: &str =
+    "WITH ranges AS ( SELECT pg_range.rngtypid, pg_type.typname AS rngtypname,";
 /// The start of the query with which psycopg 3 looks up a type by name.
 const PSYCOPG_TYPE: &str = "SELECT typname AS name, oid, typarray AS array_oid, \
     oid::regtype::text AS regtype, typdelim AS delimiter FROM pg_type t WHERE t.oid = to_regtype($1)";
 /// The query with which psycopg 2 asks whether the `hstore` extension is installed.
 const PSYCOPG2_HSTORE: &str = "SELECT t.oid, typarray FROM pg_type t JOIN pg_namespace ns \
     ON typnamespace = ns.oid WHERE typname = 'hstore';";
+/// With this query and a name, psycopg 3 asks whether it must close a cursor whose DECLARE has
+/// failed. A refusal would hide the error of the DECLARE from the application.
+const PSYCOPG_CURSOR: &str = "SELECT 1 FROM pg_catalog.pg_cursors WHERE name = ";
 /// The substitute for `PSYCOPG_TYPE`, which takes the same parameter and returns no rows.
 const NO_SUCH_TYPE: &str = "SELECT $1::text AS missing_type WHERE false";
 
@@ -46,8 +57,28 @@ const NAME_QUERY_EDITS: [(&str, &str); 5] = [
 const NAMES_START: &str = "WITH pg_namespace (oid, nspname) AS (VALUES (2200, 'public'))";
 const NAMES_END: &str = "/* end of catalog */";
 
-/// Returns the SQL to run instead of `text`, or `None` if `text` is not a known driver query.
-pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
+impl Connection<'_> {
+    /// Returns the SQL to run instead of `text`, or `None` if `text` is not a known driver query.
+    pub(crate) fn substitute_driver_query(&self, text: &str) -> Option<String> {
+        let mut cluster = self.cluster();
+        match cursor_in_lookup(text) {
+            Some(name) => {
+                Some(format!("SELECT 1 WHERE {}", cluster.cursor_columns(self.id, &name).is_some()))
+            }
+            None => substitute(text, cluster.gateway().catalog()),
+        }
+    }
+}
+
+/// The name of the cursor that `text` asks for, if `text` is `PSYCOPG_CURSOR`.
+fn cursor_in_lookup(text: &str) -> Option<String> {
+    let mut tokens = scan(text.strip_prefix(PSYCOPG_CURSOR)?);
+    let name = tokens.next().filter(|token| token.class == Class::Text)?;
+    tokens.next().is_none().then(|| name.value(Syntax::Postgres))
+}
+
+/// The substitute for a driver query whose answer depends only on the schema.
+fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
     // Drivers format their queries differently, so the comparison ignores the kind and amount of
     // white space.
     let starts_with = |prefix: &str| {
@@ -58,9 +89,13 @@ pub(crate) fn substitute(text: &str, catalog: &Catalog) -> Option<String> {
     let is_one_statement = || Syntax::Postgres.statements(text).count() == 1;
     let equals = |query: &str| text.split_whitespace().eq(query.split(' '));
     if text == POOL_RESET {
-        Some("RESET ALL".into())
+        Some("CLOSE ALL; RESET ALL".into())
     } else if starts_with(ASYNCPG_TYPES) && is_one_statement() {
         Some(array_types())
+    } else if equals(ASYNCPG_JIT) {
+        Some("SELECT current_setting('jit') AS cur, 'off' AS new".into())
+    } else if starts_with(SEQUELIZE_TYPES) && is_one_statement() {
+        Some("SELECT '' AS typname WHERE false".into())
     } else if starts_with(PSYCOPG_TYPE) && is_one_statement() {
         Some(NO_SUCH_TYPE.into())
     } else if equals(PSYCOPG2_HSTORE) {

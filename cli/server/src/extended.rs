@@ -11,6 +11,7 @@
 //! CommandComplete.
 
 use crate::connection::Connection;
+use crate::cursors::cursor_command;
 use crate::driver_queries;
 use crate::report::{self, ReportCommand};
 use crate::response::{protocol_error, unsupported};
@@ -25,6 +26,7 @@ use pgwire::messages::response::EmptyQueryResponse;
 use shardlab_sql::gateway::PreparedStatement;
 use shardlab_sql::limits::MAX_SESSION_OBJECTS;
 use shardlab_sql::memory::MemoryBudget;
+use shardlab_sql::parse::cursor::CursorCommand;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::value::Type;
@@ -72,15 +74,18 @@ impl Connection<'_> {
             }
             Request::Execute(message) => {
                 let name = message.name.unwrap_or_default();
+                // A limit of zero or less means that the client wants all rows.
+                let limit = usize::try_from(message.max_rows).ok().filter(|limit| *limit > 0);
+                let max_rows = limit.unwrap_or(usize::MAX);
                 // The portal leaves the map while it runs, so one that fails is gone afterwards.
-                let mut portal = self.portals.remove(&name).ok_or_else(|| unknown_portal(&name))?;
+                let Some(mut portal) = self.portals.remove(&name) else {
+                    return self.execute_cursor(name, max_rows).await;
+                };
                 if portal.is_completed_command() {
                     let reason = format!("portal \"{name}\" cannot be run");
                     return Err(SqlError::new(SqlState::ObjectNotInPrerequisiteState, reason));
                 }
-                // A limit of zero or less means that the client wants all rows.
-                let max_rows = usize::try_from(message.max_rows).ok().filter(|limit| *limit > 0);
-                self.execute(&mut portal, max_rows.unwrap_or(usize::MAX)).await?;
+                self.execute(&mut portal, max_rows).await?;
                 self.portals.insert(name, portal);
                 Ok(())
             }
@@ -105,8 +110,7 @@ impl Connection<'_> {
 
     /// Determines the parameter types and result columns of a statement without running it.
     fn prepare(&self, request: &Parse) -> SqlResult<PreparedStatement> {
-        let substitute =
-            driver_queries::substitute(&request.query, self.cluster().gateway().catalog());
+        let substitute = self.substitute_driver_query(&request.query);
         let text = substitute.as_ref().unwrap_or(&request.query);
         let declared: Vec<_> =
             request.type_oids.iter().copied().map(type_of).collect::<SqlResult<_>>()?;
@@ -138,14 +142,18 @@ impl Connection<'_> {
 
     fn bind(&mut self, request: Bind) -> SqlResult<()> {
         let statement_name = request.statement_name.as_deref().unwrap_or_default();
-        let prepared = self.current_statement(statement_name)?;
+        let mut prepared = self.current_statement(statement_name)?;
         let arguments = decode_arguments(&request, &prepared.parameter_types)?;
         driver_queries::check_arguments(&prepared.text, &arguments)?;
+        let statement =
+            (!prepared.text.is_empty()).then(|| prepared.bind(&arguments)).transpose()?;
+        // The name in a FETCH may refer to another cursor than when it was prepared.
+        if let Some(CursorCommand::Fetch(..)) = statement.as_ref().and_then(cursor_command) {
+            prepared = Rc::new(self.cluster().describe(self.id, &prepared.text, &[])?);
+        }
         let portal = Portal {
             text: prepared.text.as_str().into(),
-            statement: (!prepared.text.is_empty())
-                .then(|| prepared.bind(&arguments))
-                .transpose()?,
+            statement,
             fields: result_fields(&prepared, &request.result_column_format_codes)?,
             prepared: Rc::clone(&prepared),
             reply: None,
@@ -155,11 +163,8 @@ impl Connection<'_> {
         let name = request.portal_name.unwrap_or_default();
         // The unnamed portal is simply replaced, so neither of these checks applies to it.
         let is_named = !name.is_empty();
-        if is_named && self.portals.contains_key(&name) {
-            return Err(SqlError::new(
-                SqlState::DuplicateCursor,
-                format!("portal \"{name}\" already exists"),
-            ));
+        if is_named {
+            self.check_portal_name_is_free(&name)?;
         }
         if is_named && self.portals.len() >= MAX_SESSION_OBJECTS {
             let message = format!("session has {MAX_SESSION_OBJECTS} portals");
@@ -183,23 +188,28 @@ impl Connection<'_> {
                 let statement = prepared.bind(&vec![Value::Null; prepared.parameter_types.len()]);
                 (result_fields(&prepared, &[])?, matches!(statement, Ok(Statement::Query(_))))
             }
-            TARGET_TYPE_BYTE_PORTAL => {
-                let portal = self.portals.get(name).ok_or_else(|| unknown_portal(name))?;
-                (portal.fields.clone(), matches!(portal.statement, Some(Statement::Query(_))))
-            }
+            TARGET_TYPE_BYTE_PORTAL => match self.portals.get(name) {
+                Some(portal) => {
+                    (portal.fields.clone(), matches!(portal.statement, Some(Statement::Query(_))))
+                }
+                None => (self.cursor_fields(name)?, true),
+            },
             _ => return Err(protocol_error("invalid Describe message subtype")),
         };
         self.send_description(&fields, is_query);
         Ok(())
     }
 
-    /// Drops a prepared statement or a portal. Closing one that does not exist is not an error.
+    /// Drops a prepared statement, a portal or a cursor. Closing one that does not exist is not an error.
     fn close(&mut self, target: u8, name: &str) -> SqlResult<()> {
         match target {
             TARGET_TYPE_BYTE_STATEMENT => {
                 drop(self.cluster().prepared_statements(self.id).remove(name));
             }
-            TARGET_TYPE_BYTE_PORTAL => drop(self.portals.remove(name)),
+            TARGET_TYPE_BYTE_PORTAL => {
+                self.portals.remove(name);
+                self.cluster().close_cursor(self.id, name);
+            }
             _ => return Err(protocol_error("invalid Close message subtype")),
         }
         self.send(&CloseComplete::new());
@@ -214,13 +224,13 @@ impl Connection<'_> {
         };
         self.source = Rc::clone(&portal.text);
         let reply = match &mut portal.reply {
-            // The cluster is not asked again for a stored result, so it cannot refuse this itself.
-            Some(_) if self.block().is_some_and(|block| block.has_failed) => {
-                let message = "cannot fetch from a portal in an aborted transaction";
-                return Err(SqlError::new(SqlState::InFailedSqlTransaction, message));
+            Some(reply) => {
+                // The cluster is not asked again for a stored result, so it cannot refuse this.
+                self.check_block_not_failed()?;
+                reply
             }
-            Some(reply) => reply,
             not_yet_run => {
+                self.check_explicit_block(statement)?;
                 if ReportCommand::of(statement).is_none() {
                     self.check_result_type(&portal.prepared)?;
                 }
@@ -305,8 +315,4 @@ fn result_fields(prepared: &PreparedStatement, format_codes: &[i16]) -> SqlResul
     let columns =
         prepared.columns.iter().zip(Format::expand(format_codes, prepared.columns.len())?);
     Ok(columns.map(|(column, format)| Field::new(&column.name, column.data_type, format)).collect())
-}
-
-fn unknown_portal(name: &str) -> SqlError {
-    SqlError::new(SqlState::InvalidCursorName, format!("portal \"{name}\" does not exist"))
 }

@@ -10,7 +10,8 @@
 //!
 //! - `transport` reads the message from the socket and queues it for the engine's thread.
 //! - `connection` dispatches it, and handles simple queries. `extended` handles prepared
-//!   statements. Both use `driver_queries` to replace the catalog queries that drivers send.
+//!   statements, with `cursors` for the portals that DECLARE opens. Both protocols use
+//!   `driver_queries` to replace the catalog queries that drivers send.
 //! - `transaction` manages the transaction block around each statement, passes COPY to `copy`, and
 //!   records the statement in the `report`.
 //! - `engine` runs the statement on the cluster, where `interrupt` can end it early.
@@ -30,6 +31,7 @@
 mod binary;
 mod connection;
 mod copy;
+mod cursors;
 mod driver_queries;
 mod engine;
 mod extended;

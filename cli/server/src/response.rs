@@ -26,6 +26,17 @@ pub(crate) fn unsupported(feature: impl Display) -> SqlError {
     SqlError::new(SqlState::FeatureNotSupported, format!("{feature} is not supported"))
 }
 
+/// Adds the way out to the hint of an unsupported feature: a real server behind the proxy.
+pub(crate) fn suggest_recording(error: SqlError) -> SqlError {
+    const ADVICE: &str =
+        "this server is a sandbox; to run an application on PostgreSQL, use `shardlab record`";
+    if error.state != SqlState::FeatureNotSupported {
+        return error;
+    }
+    let hint = error.hint.as_ref().map_or(ADVICE.into(), |hint| format!("{hint}\n{ADVICE}"));
+    error.hint(hint)
+}
+
 /// Converts an error to its protocol message. `source` is the SQL text that the error's span refers
 /// to; the protocol wants the position in characters, counted from 1.
 pub(crate) fn error_response(severity: &str, error: &SqlError, source: &str) -> ErrorResponse {

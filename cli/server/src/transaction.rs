@@ -13,11 +13,13 @@
 //! The crate root defines *batch* and *block*.
 
 use crate::connection::Connection;
+use crate::cursors::cursor_command;
 use crate::engine::Engine;
 use crate::report::{ReportCommand, TransactionLog};
 use crate::response::unsupported;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::BlockStatus;
+use shardlab_sql::parse::cursor::CursorCommand;
 use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::{
     SessionCommand, Statement, TransactionControl as Control, TransactionModes,
@@ -65,6 +67,35 @@ impl Connection<'_> {
         self.cluster().block_status(self.id)
     }
 
+    pub(crate) fn check_block_not_failed(&self) -> SqlResult<()> {
+        if self.block().is_some_and(|block| block.has_failed) {
+            let message = "cannot use a portal in an aborted transaction";
+            return Err(SqlError::new(SqlState::InFailedSqlTransaction, message));
+        }
+        Ok(())
+    }
+
+    /// Objects to a statement that is useless outside a block, unless the client has opened one. As
+    /// in PostgreSQL, the implicit block of a pipeline does not count.
+    pub(crate) fn check_explicit_block(&mut self, statement: &Statement) -> SqlResult<()> {
+        if self.block().is_some() && !self.transaction.is_implicit {
+            return Ok(());
+        }
+        let objection = |command: &str| {
+            let message = format!("{command} can only be used in transaction blocks");
+            SqlError::new(SqlState::NoActiveSqlTransaction, message)
+        };
+        if let Statement::SetConstraints { .. } = statement {
+            self.send_warning(&objection("SET CONSTRAINTS"));
+        }
+        match cursor_command(statement) {
+            Some(CursorCommand::Declare { is_holdable: false, .. }) => {
+                Err(objection("DECLARE CURSOR"))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// Runs one of the client's statements, in either protocol, and records it in the report.
     ///
     /// `is_batched` is set if more statements may follow before the client waits for the server.
@@ -78,6 +109,7 @@ impl Connection<'_> {
         if let Some(command) = ReportCommand::of(statement) {
             return Ok(self.engine.borrow_mut().report.run(command));
         }
+        self.check_names_no_portal(statement)?;
         if is_batched && self.block().is_none() && joins_implicit_block(statement) {
             self.control(Control::Begin(TransactionModes::default())).await?;
             self.transaction.is_implicit = true;
@@ -162,6 +194,7 @@ impl Connection<'_> {
         // on which migrations rely, and the variables are restored below.
         let timeouts = self.timeouts();
         let variables = Rc::clone(self.cluster().variables(self.id));
+        let constraint_modes = self.cluster().constraint_modes(self.id).clone();
         let mut result = self.control(Control::Commit).await;
         self.record_transaction();
         if result.is_ok() {
@@ -171,6 +204,7 @@ impl Connection<'_> {
         }
         self.control(Control::Begin(block.modes)).await?;
         *self.cluster().variables(self.id) = variables;
+        *self.cluster().constraint_modes(self.id) = constraint_modes;
         result
     }
 

@@ -39,7 +39,7 @@ impl TestServer {
     pub(crate) fn open(&self) -> Client {
         let socket = TcpStream::connect(self.address).unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        Client { socket, key: Vec::new() }
+        Client { socket, key: Vec::new(), details: String::new() }
     }
 
     pub(crate) fn connect(&self) -> Client {
@@ -68,6 +68,8 @@ pub(crate) struct Client {
     pub(crate) socket: TcpStream,
     /// The body of BackendKeyData.
     pub(crate) key: Vec<u8>,
+    /// The bodies of the errors, warnings and row descriptions so far, which `receive` abridges.
+    pub(crate) details: String,
 }
 
 impl Client {
@@ -116,6 +118,9 @@ impl Client {
         self.socket.read_exact(&mut body).ok()?;
         if tag == b'K' {
             self.key.clone_from(&body);
+        }
+        if matches!(tag, b'E' | b'N' | b'T') {
+            self.details += &String::from_utf8_lossy(&body);
         }
         Some(BackendMessage { tag, body })
     }

@@ -1,6 +1,8 @@
 //! Tests of the server through its socket.
 
 mod clients;
+mod cursors;
 mod harness;
 mod hostile;
 mod protocol;
+mod startup_statements;

@@ -1,4 +1,4 @@
-"""Round-trips each type in both formats, then uses pipelines, savepoints and COPY."""
+"""Round-trips each type in both formats, then uses pipelines, savepoints, cursors and COPY."""
 
 from datetime import date, datetime, time, timedelta, timezone
 from decimal import Decimal
@@ -61,6 +61,11 @@ assert [row[:2] for row in report] == [("cross-shard write", 1)], report
 assert db.execute("select sum(n) from t where id = any(%s)", [[1, 9]], prepare=True).fetchone() == (10,)
 for binary in [False, True]:
     assert db.execute("select from t", binary=binary).pgresult.ntuples == 20
+
+with db.transaction(), db.cursor("named") as cursor:
+    assert cursor.execute("select id from t where id < %s order by id", [3]).fetchall() == [(1,), (2,)]
+with db.cursor("held", binary=True, withhold=True) as cursor:
+    assert len(list(cursor.execute("select * from t"))) == 20
 
 assert psycopg.types.TypeInfo.fetch(db, "hstore") is None
 has_table = """SELECT pg_catalog.pg_class.relname FROM pg_catalog.pg_class JOIN pg_catalog.pg_namespace
