@@ -8,7 +8,7 @@ use crate::Result;
 use crate::inputs::{InputArgs, in_file};
 use crate::terminal::{printable_json, with_printable_error};
 use shardlab_advisor::export::{export, quote::single_line, report};
-use shardlab_advisor::model::{COMMANDS, ExportFile, InputCommand, Report, TableDesign};
+use shardlab_advisor::model::{COMMANDS, ExportFile, InputCommand, Report, Route, TableDesign};
 use shardlab_advisor::{Advisor, simulate};
 use std::fs;
 use std::io::{self, IsTerminal, Write};
@@ -26,14 +26,14 @@ pub struct AdviseArgs {
     /// Print the report as JSON, which --design can read back.
     #[arg(long)]
     json: bool,
-    /// Stop after the cost model's ranking, without simulating the finalists.
+    /// Do not simulate how the target's hash places a sample of rows.
     #[arg(long)]
     no_simulation: bool,
     /// Write the target's definitions, a runbook, an HTML report and a scenario to this directory.
     #[arg(long, value_name = "DIR")]
     export: Option<PathBuf>,
     /// Exit with 1 if more than this share of the calls, such as `5%`, scatters under the saved
-    /// design or is not understood.
+    /// design, is refused by the target or is not understood.
     #[arg(long, value_name = "SHARE", requires = "design", value_parser = parse_share)]
     max_scatter: Option<f64>,
 }
@@ -95,11 +95,12 @@ fn run(args: &AdviseArgs) -> Result<bool> {
     args.max_scatter.map_or(Ok(true), |limit| is_within(&report, limit))
 }
 
-/// Whether the calls that scatter or were not understood together stay within `limit`. The check
-/// uses the cost model, which covers every call, whereas the simulation replays a sample.
+/// Whether the calls that scatter, are refused or were not understood together stay within `limit`.
 fn is_within(report: &Report, limit: f64) -> Result<bool> {
     let coverage = &report.coverage;
-    let estimate = report.candidates[0].estimated.scatter_share;
+    let metrics = &report.candidates[0].estimated;
+    let refused = metrics.routes.get(&Route::Refused).copied().unwrap_or(0.0);
+    let estimate = metrics.scatter_share.map(|share| share + refused);
     let scatter_among_understood = match estimate {
         Some(share) if coverage.understood_calls > 0 => share,
         _ => return Err("--max-scatter needs a query log or pg_stat_statements".into()),
@@ -108,7 +109,7 @@ fn is_within(report: &Report, limit: f64) -> Result<bool> {
     let scatter = scatter_among_understood * understood;
     let unknown = 1.0 - understood;
     eprintln!(
-        "{:.2} % of the calls scatter and {:.2} % were not understood; the limit is {:.2} %",
+        "{:.2} % of the calls scatter or are refused, and {:.2} % were not understood; the limit is {:.2} %",
         scatter * 100.0,
         unknown * 100.0,
         limit * 100.0

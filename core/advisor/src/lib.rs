@@ -1,13 +1,14 @@
 //! Finds a sharding design for a schema and a query log; see `docs/design/advisor.md`.
 //!
 //! Running every possible design would take too long. The advisor therefore compares designs on a
-//! cost model, and simulates only the best few. `Advisor` drives these stages:
+//! cost model, which prices the routes that `shardlab_routing` finds for the target.
+//! `Advisor` drives these stages:
 //!
 //! - `input` reads the user's files into a schema and a workload.
 //! - `access` finds the tables, filters and joins of each statement.
 //! - `sizing` compares the load with the user's servers, and recommends the number of shards.
 //! - `search` ranks designs on the cost model. It asks `risks` which columns would make poor keys.
-//! - `simulate` runs the finalists on the simulated database.
+//! - `simulate` places sample rows with the target's hash, and prepares the playground's scenario.
 //! - `answer` explains the result, and `export` renders it.
 //!
 //! The modules share these terms:
@@ -53,7 +54,7 @@ use model::{Input, Options, Report, Schema};
 use search::Ranking;
 use sizing::{Assumptions, Load};
 
-/// A ranking of designs, refined by simulating one finalist at a time.
+/// A ranking of designs, whose finalists can be simulated one at a time.
 pub struct Advisor {
     /// The user's schema and workload. The schema has passed `export::checked_schema`. Tables,
     /// constraints and templates are sorted, so their positions differ from those in the files.
@@ -62,7 +63,7 @@ pub struct Advisor {
     pub options: Options,
     /// The shape of each template, and the relations between the tables.
     pub analysis: Analysis,
-    /// The finalists, best first. Their order may change once all have been simulated.
+    /// The finalists, best first.
     pub ranking: Ranking,
     load: Load,
 }
@@ -90,17 +91,16 @@ impl Advisor {
     /// Simulates the next finalist. Returns false if none was left.
     pub fn simulate_next(&mut self) -> bool {
         let candidates = &self.ranking.candidates;
-        let Some(next) = candidates.iter().position(|candidate| candidate.measured.is_none())
+        let Some(next) = candidates.iter().position(|candidate| candidate.simulated.is_none())
         else {
             return false;
         };
-        self.ranking.candidates[next].measured =
+        self.ranking.candidates[next].simulated =
             Some(simulate::measure(self, &candidates[next].design));
-        search::rerank(&mut self.ranking);
         true
     }
 
-    /// Explains the current ranking, with the measurements that have been made so far.
+    /// Explains the ranking, with the simulations that have been run so far.
     #[must_use]
     pub fn report(&self) -> Report {
         answer::report(self)

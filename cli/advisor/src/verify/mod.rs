@@ -132,17 +132,12 @@ pub fn verify(args: &VerifyArgs) -> Result<bool> {
 }
 
 fn run_command(args: &VerifyArgs) -> Result<bool> {
-    let mut advisor = args.inputs.advisor()?;
-    // Missing programs are reported now, instead of after the slow simulation.
+    let advisor = args.inputs.advisor()?;
+    // Missing programs are reported now, before the sample is built.
     if args.migrate {
         args.servers.rehearsal_programs(&advisor)?;
     }
     args.servers.source(&advisor)?;
-    if advisor.ranking.candidates.len() > 1 {
-        // The measurements can change the recommendation, which must be that of `advise`.
-        progress("Simulating the finalists");
-        while advisor.simulate_next() {}
-    }
     let experiment = Experiment::new(&advisor)?;
     if args.migrate {
         let report = experiment.rehearse_migration(&args.servers, |_| {})?;

@@ -103,23 +103,12 @@ fn unsharded_table_stays_on_the_first_shard() {
 }
 
 #[test]
-fn call_counts_show_fan_out_and_failures_but_no_skew() {
-    let failing = "select unknown(id) from orders where shop_id = $1";
-    let Advised { advisor, design } = by_shop(input(&[(BY_SHOP, 3), (BY_CODE, 1), (failing, 1)]));
-    let measured = simulate::measure(&advisor, &design);
-    let metrics = &measured.metrics;
-    assert_eq!(measured.failed_calls * 5, measured.calls);
+fn call_counts_show_routes_but_no_skew() {
+    let Advised { advisor, design } = by_shop(input(&[(BY_SHOP, 3), (BY_CODE, 1)]));
+    let metrics = &advisor.ranking.candidates[0].estimated;
     assert_eq!((metrics.single_shard_share, metrics.scatter_share), (Some(0.75), Some(0.25)));
-    assert_eq!(
-        [
-            metrics.cross_shard_share,
-            metrics.data_skew,
-            metrics.load_skew,
-            metrics.largest_tenant_share
-        ],
-        [None; 4]
-    );
-    assert!(measured.p99_ms > Some(0.0), "{:?}", measured.notes);
+    assert_eq!([metrics.cross_shard_share, metrics.load_skew], [None; 2]);
+    assert_eq!(simulate::measure(&advisor, &design).data_skew, None);
 }
 
 #[test]
@@ -135,9 +124,10 @@ fn hot_tenant_shows_in_load_and_data() {
     orders.columns[1].stats =
         Some(ColumnStats { distinct: 200.0, common_values, ..Default::default() });
     let Advised { advisor, design } = by_shop(input);
-    let metrics = simulate::measure(&advisor, &design).metrics;
+    let metrics = &advisor.ranking.candidates[0].estimated;
     assert_eq!(metrics.largest_tenant_share, Some(0.8));
-    assert!(metrics.load_skew > Some(3.0) && metrics.data_skew > Some(2.0), "{metrics:?}");
+    assert!(metrics.load_skew > Some(3.0), "{metrics:?}");
+    assert!(simulate::measure(&advisor, &design).data_skew > Some(2.0));
     assert!(!simulate::scenario(&advisor, &design).unwrap().contains("777777"));
 }
 
@@ -165,9 +155,9 @@ fn estimated_and_measured_skew_both_leave_out_reference_tables() {
     let pins = vec![pin("orders", Some("shop_id")), pin("jobs", None)];
     let advisor = Advisor::new(input, Options { pins, ..Options::default() }).unwrap();
     let best = &advisor.ranking.candidates[0];
-    let measured = simulate::measure(&advisor, &best.design).metrics;
-    for metrics in [&best.estimated, &measured] {
-        assert!(metrics.data_skew > Some(1.8), "{metrics:?}");
+    let simulated = simulate::measure(&advisor, &best.design);
+    for skew in [best.estimated.data_skew, simulated.data_skew] {
+        assert!(skew > Some(1.8), "{skew:?}");
     }
 }
 

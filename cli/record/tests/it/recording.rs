@@ -1,9 +1,9 @@
 //! The file, as the advisor reads it.
 
 use crate::harness::read_input;
-use shardlab_advisor::Advisor;
 use shardlab_advisor::input::{InMemoryFile, ProxyCall, ProxyLine, read_all};
-use shardlab_advisor::model::Options;
+use shardlab_advisor::model::{Input, Options};
+use shardlab_advisor::{Advisor, simulate};
 use shardlab_record::{Call, Event, Recording, Sink, UnanalyzedReason, ValuePolicy};
 use std::fs;
 
@@ -27,6 +27,16 @@ fn record(keeps_values: bool) -> Vec<u8> {
     assert_eq!(recording.finish().unwrap().calls, 400);
     assert!(Recording::create(&path, ValuePolicy::new(keeps_values)).is_err());
     fs::read(path).unwrap()
+}
+
+/// Runs the sampled calls under the recommended design, as `verify` would, and counts them.
+fn replay(input: Input) -> usize {
+    let advisor = Advisor::new(input, Options::default()).unwrap();
+    let design = &advisor.ranking.candidates[0].design;
+    let dataset = simulate::dataset(&advisor, design).unwrap();
+    let mut cluster = simulate::load(&advisor, design, &dataset).unwrap();
+    let calls = dataset.transactions.iter().flatten();
+    calls.map(|call| cluster.run(&call.sql).unwrap().len()).sum()
 }
 
 #[test]
@@ -78,10 +88,7 @@ fn pseudonyms_can_be_simulated_on_columns_with_labels() {
         }
     }
     let input = read_input(schema, &fs::read(path).unwrap());
-    let mut advisor = Advisor::new(input, Options::default()).unwrap();
-    advisor.simulate_next();
-    let measured = advisor.ranking.candidates[0].measured.as_ref().unwrap();
-    assert_eq!((measured.calls, measured.failed_calls), (40, 0));
+    assert_eq!(replay(input), 40);
 }
 
 #[test]
@@ -97,10 +104,7 @@ fn a_pseudonym_that_violates_a_check_still_reserves_its_key() {
     let lines = [ProxyLine::header(/* pseudonyms */ true)].into_iter().chain((0..100).map(call));
     let lines: Vec<_> = lines.map(|line| serde_json::to_string(&line).unwrap() + "\n").collect();
     let input = read_input(schema, lines.concat().as_bytes());
-    let mut advisor = Advisor::new(input, Options::default()).unwrap();
-    advisor.simulate_next();
-    let measured = advisor.ranking.candidates[0].measured.as_ref().unwrap();
-    assert_eq!((measured.calls, measured.failed_calls), (100, 0));
+    assert_eq!(replay(input), 100);
 }
 
 #[test]

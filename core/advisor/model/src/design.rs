@@ -7,6 +7,7 @@
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
+use shardlab_routing::Abilities;
 
 use crate::Relation;
 
@@ -71,10 +72,28 @@ impl Target {
         }
     }
 
-    /// Whether the rows of one key value can be assigned to a server of their own.
+    /// The things that the product can do, which decide routes and limit the designs.
     #[must_use]
-    pub fn can_isolate_tenant(self) -> bool {
-        !matches!(self, Self::Cassandra | Self::DynamoDb)
+    pub fn abilities(self) -> &'static Abilities {
+        match self {
+            Self::Postgres => &Abilities::POSTGRES_FDW,
+            Self::Citus => &Abilities::CITUS,
+            Self::Vitess => &Abilities::VITESS,
+            Self::CockroachDb => &Abilities::COCKROACHDB,
+            Self::MongoDb => &Abilities::MONGODB,
+            Self::Cassandra => &Abilities::CASSANDRA,
+            Self::DynamoDb => &Abilities::DYNAMODB,
+        }
+    }
+
+    /// Whether the product offers the placement that a pin asks for.
+    #[must_use]
+    pub fn can_follow(self, pin: &Pin) -> bool {
+        match pin.placement {
+            Some(Placement::Reference) => self.abilities().copies_tables,
+            Some(Placement::Unsharded) => self.abilities().keeps_tables_whole,
+            _ => true,
+        }
     }
 }
 

@@ -25,3 +25,4 @@ pub use commands::{COMMANDS, InputCommand};
 pub use design::*;
 pub use input::*;
 pub use report::*;
+pub use shardlab_routing::Route;

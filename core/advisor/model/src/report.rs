@@ -4,11 +4,12 @@
 //! a `Report` as HTML or as plain text. The crate's documentation defines calls, shares, backfills
 //! and the baseline.
 
+use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 
-use crate::{Design, Options, Relation, Source};
+use crate::{Design, Options, Relation, Route, Source};
 
 /// The complete answer for one input: whether to shard, the best designs, and what the recommended
 /// one requires of the schema and the queries.
@@ -114,10 +115,10 @@ pub struct Candidate {
     pub is_baseline: bool,
     /// The mean cost of a call in the cost model, where a call to one shard costs 1.
     pub cost: f64,
-    /// The cost model's predictions.
+    /// The results of the routing analysis for the target, and the cost model's predictions.
     pub estimated: Metrics,
     /// The results of the simulation, if the design was simulated.
-    pub measured: Option<Measurement>,
+    pub simulated: Option<Simulation>,
 }
 
 /// Measures of how well a design routes calls and spreads data. A metric is `None` if the input
@@ -125,10 +126,12 @@ pub struct Candidate {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Metrics {
-    /// The share of the calls that need only one shard.
+    /// The share of the calls whose text shows that they need only one shard.
     pub single_shard_share: Option<f64>,
     /// The share of the calls that go to every shard for lack of a key.
     pub scatter_share: Option<f64>,
+    /// The share of the calls with each route that occurs.
+    pub routes: BTreeMap<Route, f64>,
     /// The mean number of shards that a call touches.
     pub shards_per_call: Option<f64>,
     /// The share of the transactions that touch several shards.
@@ -139,21 +142,21 @@ pub struct Metrics {
     pub load_skew: Option<f64>,
     /// The share of the rows or calls, whichever is larger, that belongs to one key value.
     pub largest_tenant_share: Option<f64>,
+    /// The rate of calls at which the busiest shard saturates, as a multiple of one server's. The
+    /// model assumes that a call costs each of its shards as much as it costs one server today.
+    pub saturation_throughput: Option<f64>,
 }
 
-/// A run on the simulated database.
+/// The placement of a sample of rows by the target's hash function. The cost model treats hashing
+/// as random, whereas this shows whether the largest keys happen to share a shard.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Measurement {
-    pub metrics: Metrics,
-    /// The 99th percentile of a call's latency; `None` if too few calls could be timed.
-    pub p99_ms: Option<f64>,
+pub struct Simulation {
+    /// As in `Metrics`; `None` if the sample does not represent the real keys.
+    pub data_skew: Option<f64>,
     /// The number of rows that were loaded.
     pub rows: u64,
-    /// The number of calls that were replayed, including the failed ones.
-    pub calls: u64,
-    pub failed_calls: u64,
-    /// The conditions of the run: the hash, the origin of the rows, the offered load.
+    /// The conditions of the run, such as the hash and the origin of the rows.
     pub notes: Vec<String>,
 }
 
@@ -164,6 +167,8 @@ pub struct QueryAdvice {
     pub sql: String,
     /// The statement's share of all calls.
     pub share: f64,
+    /// `None` if the statement was not understood.
+    pub route: Option<Route>,
     pub problem: String,
     /// Sentences that say how to solve the problem.
     pub change: String,

@@ -28,6 +28,7 @@ fn not_understood(advisor: &Advisor, all_calls: u64) -> Vec<QueryAdvice> {
     for (template, shape) in advisor.input.workload.templates.iter().zip(&advisor.analysis.shapes) {
         let Err(reason) = shape else { continue };
         statements.push(QueryAdvice {
+            route: None,
             sql: template.sql.clone(),
             share: template.calls as f64 / all_calls.max(1) as f64,
             problem: format!("Left out of the ranking: {reason}."),

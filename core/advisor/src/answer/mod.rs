@@ -50,7 +50,7 @@ pub fn report(advisor: &Advisor) -> Report {
         candidates: ranking.candidates.clone(),
         reversal: reversal::reversal(advisor, &ties),
         relations: analysis.relations.clone(),
-        queries: queries::queries(advisor, &best.design, evaluation),
+        queries: queries::queries(advisor, &best.design),
         constraints: refused_constraints(&input.schema, &best.design, options),
         warnings: keys.warnings(),
         columns: keys.candidates(),

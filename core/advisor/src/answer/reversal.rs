@@ -121,9 +121,6 @@ impl<'a> Contest<'a> {
         if !self.runner_up.evaluation.obeys_pins {
             return "It cannot win, because it does not follow your pins.".into();
         }
-        if gap < -EPSILON {
-            return "The cost model prefers it, but it did worse in the simulation.".into();
-        }
         if gap <= EPSILON {
             return "The cost model cannot tell the two apart on this input.".into();
         }

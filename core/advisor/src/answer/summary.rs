@@ -7,7 +7,7 @@
 use super::reversal::largest_excess;
 use super::{list, percent};
 use crate::Advisor;
-use crate::model::{Candidate, Design, Placement, TableDesign};
+use crate::model::{Candidate, Design, Placement, TableDesign, Target};
 use crate::search::Ranking;
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use core::cmp::Reverse;
@@ -18,7 +18,12 @@ const MAX_DESCRIBED_GROUPS: usize = 3;
 
 pub(super) fn summary(advisor: &Advisor, best: &Candidate) -> String {
     let design = &best.design;
-    let mut sentences = describe_groups(design);
+    let target = advisor.options.target;
+    let mut sentences = describe_groups(design, target);
+    if !target.abilities().colocates_tables {
+        let name = target.name();
+        sentences.push(format!("{name} places each table on its own, even if their keys agree."));
+    }
     if let Some(tables) = tables_with(design, Placement::Backfill) {
         sentences.push(format!("First add the key to {tables}, and fill it from the parent rows."));
     }
@@ -31,7 +36,13 @@ pub(super) fn summary(advisor: &Advisor, best: &Candidate) -> String {
     if let Some(columns) = global_indexes(design) {
         sentences.push(format!("Keep a global index on {columns}."));
     }
-    sentences.push(outcome(&advisor.ranking, best));
+    let ignored = advisor.options.pins.iter().filter(|pin| !target.can_follow(pin));
+    let ignored = list(ignored.map(|pin| &pin.table));
+    if !ignored.is_empty() {
+        let name = target.name();
+        sentences.push(format!("{name} lacks the placement that was pinned for {ignored}."));
+    }
+    sentences.push(outcome(&advisor.ranking, best, target));
     sentences.join(" ")
 }
 
@@ -52,7 +63,7 @@ fn global_indexes(design: &Design) -> Option<String> {
 }
 
 /// A sentence for each of the groups with the most tables, and one for the rest.
-fn describe_groups(design: &Design) -> Vec<String> {
+fn describe_groups(design: &Design, target: Target) -> Vec<String> {
     let mut by_name: BTreeMap<&str, Vec<&TableDesign>> = BTreeMap::new();
     for placed in design.tables.iter().filter(|placed| placed.placement.has_key()) {
         by_name.entry(&placed.group).or_default().push(placed);
@@ -60,7 +71,8 @@ fn describe_groups(design: &Design) -> Vec<String> {
     let mut groups: Vec<Vec<&TableDesign>> = by_name.into_values().collect();
     groups.sort_by_key(|tables| Reverse(tables.len()));
     let (largest, others) = groups.split_at(groups.len().min(MAX_DESCRIBED_GROUPS));
-    let mut sentences: Vec<String> = largest.iter().map(|tables| describe_group(tables)).collect();
+    let mut sentences: Vec<String> =
+        largest.iter().map(|tables| describe_group(tables, target)).collect();
     let other_tables: usize = others.iter().map(Vec::len).sum();
     if other_tables > 0 {
         sentences.push(format!("Other keys shard {}.", pluralize(other_tables, "more table")));
@@ -70,7 +82,7 @@ fn describe_groups(design: &Design) -> Vec<String> {
 
 /// The sentence for one co-location group. If its tables name the key differently, the most common
 /// name is shown, and in a tie that of the table after which the group is named.
-fn describe_group(tables: &[&TableDesign]) -> String {
+fn describe_group(tables: &[&TableDesign], target: Target) -> String {
     let mut spellings: BTreeMap<&[String], usize> = BTreeMap::new();
     for placed in tables {
         *spellings.entry(&placed.key[..]).or_default() += 1;
@@ -85,18 +97,20 @@ fn describe_group(tables: &[&TableDesign]) -> String {
         key += &format!(" (in {}; its name varies)", typical.table);
     }
     let names = list(tables.iter().map(|placed| &placed.table));
-    let together = if tables.len() > 1 { " together" } else { "" };
+    let together =
+        if tables.len() > 1 && target.abilities().colocates_tables { " together" } else { "" };
     format!("Shard {names}{together} by {key}.")
 }
 
 /// The closing sentences, on the share of single-shard calls.
-fn outcome(ranking: &Ranking, best: &Candidate) -> String {
+fn outcome(ranking: &Ranking, best: &Candidate, target: Target) -> String {
     let Some(share) = best.estimated.single_shard_share else {
         return "Without queries, this is a first answer from keys and relations alone.".into();
     };
     let comparison = against_baseline(ranking, share).unwrap_or_default();
     format!(
-        "By the cost model, {} of the understood calls need one shard as written.{comparison}",
+        "On {}, {} of the understood calls need one shard as written.{comparison}",
+        target.name(),
         percent(share)
     )
 }

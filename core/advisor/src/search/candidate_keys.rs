@@ -13,10 +13,10 @@
 
 use super::distribution::Distribution;
 use super::domains::Domains;
-use super::profile::{Profile, positions};
+use super::profile::Profile;
 use super::{names, optional};
-use crate::access::ColumnId;
-use crate::model::{Kind, Pin, Target};
+use crate::access::{ColumnId, positions};
+use crate::model::{Kind, Pin};
 use alloc::{vec, vec::Vec};
 
 const MAX_COLUMN_KEYS: usize = 8;
@@ -48,7 +48,7 @@ pub(super) fn list(
     keys.extend(baseline.map(|column| vec![column]));
     keys.extend(best.iter().map(|id| vec![id.column]));
 
-    if allows_composite_keys(profile.options.target) {
+    if profile.abilities().has_composite_keys {
         let leaders = best.iter().take(MAX_PAIR_LEADERS);
         for &first in leaders.filter(|&&id| is_uneven(profile, id)) {
             // An entity can be subdivided by any column. A mere category, such as a status, adds
@@ -66,10 +66,6 @@ pub(super) fn list(
     }
     keys.extend(pin.key.as_ref().and_then(|names| positions(definition, names)));
     keys
-}
-
-fn allows_composite_keys(target: Target) -> bool {
-    !matches!(target, Target::Citus | Target::MongoDb | Target::Vitess)
 }
 
 /// The table's columns with the highest scores, best first.

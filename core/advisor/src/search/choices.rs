@@ -6,18 +6,23 @@
 //! often read by its unique `email`, an index on `email` replaces a scatter with a lookup, at the
 //! price of an extra write on each insert.
 //!
+//! A target without reference tables gets no such choice. One that partitions every table is treated
+//! as if each table were pinned to be sharded.
+//!
 //! Choices that violate a pin are listed too, but marked. The search avoids them, whereas the
 //! baseline ignores pins and may need them. The crate's documentation defines these terms.
 
-use super::profile::{is_unique, positions};
+use super::profile::is_unique;
 use super::space::Space;
-use super::statements::{Statement, gives_column, writes_index};
+use super::statements::{Statement, gives_column};
 use super::table_cost::{Pricer, TableCost};
 use super::weights::{INDEX_LOOKUP, INDEX_UPKEEP, INDEX_WRITE};
 use super::{names, pins};
+use crate::access::positions;
 use crate::model::{Kind, Pin, Placement, Table};
 use alloc::string::String;
 use alloc::{format, vec, vec::Vec};
+use shardlab_routing::{Sharding, TableLayout};
 
 const MAX_GLOBAL_INDEXES: usize = 2;
 /// A lookup that finds more rows visits most shards anyway.
@@ -30,6 +35,8 @@ pub(super) struct Choice {
     pub key: Option<usize>,
     /// The columns with a global index.
     pub indexes: Vec<usize>,
+    /// The three fields above, as the routing analysis needs them.
+    pub layout: TableLayout,
     /// The part of the cost that does not depend on the choices of other tables.
     pub cost: TableCost,
     pub obeys_pins: bool,
@@ -52,16 +59,28 @@ pub(super) fn list(
     let (definition, pin) = (&space.profile.tables[table], &space.pins[table]);
     let pinned_indexes = pin.global_indexes.as_ref().and_then(|names| positions(definition, names));
 
-    let without_key = |placement: Placement, cost: TableCost| Choice {
-        placement,
+    let abilities = space.profile.abilities();
+    // The baseline may need an unsharded table, and so does a table without any candidate key.
+    let may_stay_whole = abilities.keeps_tables_whole || space.keys[table].is_empty();
+    let mut choices = vec![Choice {
+        placement: Placement::Unsharded,
         key: None,
         indexes: Vec::new(),
-        cost,
-        obeys_pins: pins::admits(pin, placement, &[]),
-    };
-    let mut choices = vec![without_key(Placement::Unsharded, pricer.unsharded(table))];
-    if space.sizes[table].allows_copies() || pin.placement == Some(Placement::Reference) {
-        choices.push(without_key(Placement::Reference, pricer.reference(table)));
+        layout: TableLayout::Unsharded,
+        cost: pricer.unsharded(table),
+        obeys_pins: may_stay_whole && pins::admits(pin, Placement::Unsharded, &[]),
+    }];
+    let is_copyable =
+        space.sizes[table].allows_copies() || pin.placement == Some(Placement::Reference);
+    if abilities.copies_tables && is_copyable {
+        choices.push(Choice {
+            placement: Placement::Reference,
+            key: None,
+            indexes: Vec::new(),
+            layout: TableLayout::Reference,
+            cost: pricer.reference(table),
+            obeys_pins: pins::admits(pin, Placement::Reference, &[]),
+        });
     }
 
     for (position, key) in space.keys[table].iter().enumerate() {
@@ -83,6 +102,13 @@ pub(super) fn list(
             choices.push(Choice {
                 placement: key.placement(),
                 key: Some(position),
+                layout: TableLayout::Sharded(Sharding {
+                    key: key.columns.clone(),
+                    group: key.group,
+                    is_ordered: false,
+                    is_backfilled: key.backfill.is_some(),
+                    global_indexes: indexes.iter().map(|&column| vec![column]).collect(),
+                }),
                 cost: pricer.sharded(table, key, indexes.len()),
                 indexes,
                 obeys_pins: is_key_allowed && are_indexes_allowed,
@@ -111,7 +137,7 @@ fn useful_indexes(
                 if !routing_by_key[key].gives_key() && gives_column(shape, access, column) {
                     saving += share * (profile.scatter_cost() - INDEX_LOOKUP);
                 }
-                if writes_index(access, column) {
+                if access.writes_any(&[column]) {
                     saving -= share * INDEX_WRITE;
                 }
             }

@@ -14,11 +14,12 @@
 //! The parent module defines *domain*.
 
 use super::domains::{Domains, can_identify};
-use super::profile::{Profile, value_hashes};
+use super::profile::Profile;
 use crate::access::ColumnId;
 use crate::model::Call;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
+use shardlab_routing::values::value_hashes;
 
 /// Matches on fewer distinct values may be a coincidence.
 const MIN_SHARED_VALUES: usize = 3;
@@ -86,7 +87,7 @@ fn value_uses(profile: &Profile<'_>, calls: &[Call]) -> Vec<ValueUse> {
             for equality in &access.equalities {
                 let column = ColumnId { table: access.table, column: equality.column };
                 if can_identify(profile, column) {
-                    let hashes = value_hashes(&shape.classes[equality.class], call);
+                    let hashes = value_hashes(&shape.classes[equality.class], &call.arguments);
                     uses.extend(hashes.into_iter().map(|hash| ValueUse { hash, column }));
                 }
             }

@@ -21,6 +21,7 @@ use super::table_cost::{Pricer, TableCost};
 use super::transactions::{self, Pattern};
 use super::weights::INFEASIBLE;
 use super::{optional, repair};
+use crate::access::{Access, Operation};
 use crate::model::Placement;
 use alloc::string::String;
 use alloc::{vec, vec::Vec};
@@ -104,10 +105,26 @@ impl<'a> CostModel<'a> {
 
     fn add_statements(&mut self, statements: Vec<Statement<'a>>) {
         for (position, statement) in statements.iter().enumerate() {
-            let tables = statement.shape.accesses.iter().map(|access| access.table).collect();
+            let accesses = statement.shape.accesses.iter();
+            let tables = accesses.flat_map(|access| self.involved_tables(access)).collect();
             self.add_term(TermKind::Statement(position), statement.share, tables);
         }
         self.statements = statements;
+    }
+
+    /// The tables whose choices decide the cost of an access. A write also involves those at the
+    /// other ends of its foreign keys, if the target checks them across shards.
+    fn involved_tables(&self, access: &Access) -> Vec<usize> {
+        let profile = &self.space.profile;
+        let mut tables = vec![access.table];
+        if access.operation != Operation::Read
+            && profile.abilities().checks_constraints_across_shards
+        {
+            let schema = &profile.analysis.schema;
+            tables.extend(schema.tables()[access.table].foreign_keys.iter().map(|key| key.parent));
+            tables.extend(schema.children(access.table));
+        }
+        tables
     }
 
     fn add_transactions(&mut self) {
@@ -163,7 +180,10 @@ impl<'a> CostModel<'a> {
             TermKind::Statement(position) => Some(&self.statements[position]),
             _ => None,
         });
-        statements.collect()
+        let uses_table = |statement: &&Statement<'_>| {
+            statement.shape.accesses.iter().any(|access| access.table == table)
+        };
+        statements.filter(uses_table).collect()
     }
 
     /// The tables whose best choice may depend on this table's, with repetitions. They include the
@@ -212,7 +232,7 @@ impl<'a> CostModel<'a> {
             return parent_placement == Placement::Reference
                 || parent_placement == self.choice(state, child).placement;
         };
-        if child_key.group != parent_key.group {
+        if child_key.group != parent_key.group || !self.space.profile.abilities().colocates_tables {
             return false;
         }
         if child_key.backfill.is_some_and(|backfill| backfill.link == link_position) {

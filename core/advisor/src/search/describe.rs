@@ -39,7 +39,7 @@ impl CostModel<'_> {
         // The model has only the understood statements, but the evaluation is indexed by template.
         let mut plans = vec![None; self.space.profile.analysis.shapes.len()];
         for (statement, planned) in self.statements.iter().zip(planned) {
-            plans[statement.template] = Some(planned.plan);
+            plans[statement.template] = Some(planned);
         }
         let obeys_pins = (0..state.len()).all(|table| self.choice(state, table).obeys_pins);
         let evaluation = Evaluation {

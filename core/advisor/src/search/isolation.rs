@@ -36,7 +36,7 @@ impl Space<'_> {
         let is_tenant = key.names.len() == 1 && !key.is_optional && self.is_entity(key);
         let share =
             risk.largest_row_share.into_iter().chain(risk.largest_call_share).reduce(f64::max);
-        share.filter(|_| is_large && is_tenant && self.profile.options.target.can_isolate_tenant())
+        share.filter(|_| is_large && is_tenant && self.profile.abilities().isolates_tenants)
     }
 
     /// Whether the key has a large tenant that is known to fit on one server.

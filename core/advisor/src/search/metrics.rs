@@ -1,6 +1,7 @@
-//! Estimates the metrics that the simulation measures, as expectations over all hash functions.
+//! Computes the metrics that the report shows for a design.
 //!
-//! The model does not know on which shard a value lands, so it treats hashing as random. For
+//! The shares of the routes come straight from the routing analysis. The other metrics are
+//! expectations over all hash functions. The model does not know on which shard a value lands, so it treats hashing as random. For
 //! example, a call that names two keys on four shards stays on one shard with probability 1/4. Skew
 //! is estimated by summing the rows or calls of each key value, and then taking the larger of two
 //! effects: the random imbalance of hashing, and the heaviest load that cannot be split.
@@ -10,13 +11,14 @@
 
 use super::cost::CostModel;
 use super::distribution::hash_imbalance;
-use super::profile::hash_literal;
-use super::ranking::{Measure, Relief, Route};
-use super::routing::PlannedStatement;
+use super::fanout::Fanout;
+use super::ranking::{Measure, PricedPlan, Relief};
+use super::routing::StateLayout;
 use super::space::{GroupValue, Key};
 use super::transactions::{KeyValues, sampled_accesses};
-use crate::model::{Call, Metrics, Placement};
+use crate::model::{Call, Metrics, Placement, Route};
 use alloc::collections::{BTreeMap, BTreeSet};
+use shardlab_routing::{Transaction, values::hash_literal};
 
 /// The least share of the rows whose keys need statistics before skew is estimated.
 const MIN_KNOWN_SHARE: f64 = 0.9;
@@ -100,34 +102,70 @@ impl Load {
 
 impl CostModel<'_> {
     /// The estimates for a design. `plans` has one entry for each of the model's statements.
-    pub(super) fn metrics(&self, state: &[usize], plans: &[PlannedStatement]) -> Metrics {
+    pub(super) fn metrics(&self, state: &[usize], plans: &[PricedPlan]) -> Metrics {
         let shards = self.space.profile.shards();
-        let mut single_shard = Mean::default();
-        let mut scatter = Mean::default();
-        let mut shards_per_call = Mean::default();
-        for (statement, PlannedStatement { plan, fanout }) in self.statements.iter().zip(plans) {
-            single_shard.add(statement.share, fanout.single_shard_probability(shards));
-            scatter.add(statement.share, f64::from(plan.route == Route::Scatter));
-            shards_per_call.add(statement.share, fanout.expected_shards(shards));
-        }
-        let mut cross_shard = Mean::default();
-        for pattern in &self.patterns {
-            cross_shard.add(pattern.count, pattern.cross_shard_probability(state, shards));
-        }
+        let per_call = |value: &dyn Fn(&PricedPlan) -> f64| {
+            let mut mean = Mean::default();
+            for (statement, plan) in self.statements.iter().zip(plans) {
+                mean.add(statement.share, value(plan));
+            }
+            mean.get()
+        };
+        let share_of = |route: Route| per_call(&|plan| f64::from(plan.route == route));
+        let routes = Route::ALL.into_iter().filter_map(|route| Some((route, share_of(route)?)));
+        let shards_per_call = per_call(&|plan| plan.shards);
+        let first_shard_share = per_call(&|plan| f64::from(plan.uses_first_shard)).unwrap_or(0.0);
 
         let rows = self.row_load(state);
-        let calls = shards_per_call.get().and_then(|mean| self.call_load(state, mean));
+        let calls = shards_per_call.and_then(|mean| self.call_load(state, mean));
         let loads = rows.iter().chain(&calls);
         let largest_tenant_share = loads.filter_map(Load::largest_tenant_share).reduce(f64::max);
+        let load_skew = calls.map(|load| load.skew(shards));
         Metrics {
-            single_shard_share: single_shard.get(),
-            scatter_share: scatter.get(),
-            shards_per_call: shards_per_call.get(),
-            cross_shard_share: cross_shard.get(),
+            single_shard_share: share_of(Route::OneShard),
+            scatter_share: share_of(Route::Scatter),
+            routes: routes.filter(|(_, share)| *share > 0.0).collect(),
+            shards_per_call,
+            cross_shard_share: self.cross_shard_share(state),
             data_skew: rows.map(|load| load.skew(shards)),
-            load_skew: calls.map(|load| load.skew(shards)),
+            load_skew,
             largest_tenant_share,
+            saturation_throughput: shards_per_call.map(|mean| {
+                // Without a log, the only known imbalance is that of the unsharded tables.
+                let with_first_shard = first_shard_share + (mean - first_shard_share) / shards;
+                let busiest_shard_share =
+                    load_skew.map_or(with_first_shard, |skew| skew * mean / shards);
+                1.0 / busiest_shard_share.min(1.0)
+            }),
         }
+    }
+
+    /// The expected share of the sampled transactions that span shards; `None` without a log.
+    fn cross_shard_share(&self, state: &[usize]) -> Option<f64> {
+        let profile = &self.space.profile;
+        if !profile.is_traced() {
+            return None;
+        }
+        let layout = StateLayout { model: self, state };
+        let router = layout.router();
+        let mut mean = Mean::default();
+        for calls in &profile.sample {
+            let mut transaction = Transaction::default();
+            let mut uses_tables = false;
+            for call in *calls {
+                let Some(shape) = profile.shape(call) else { continue };
+                transaction.add(&router, shape, &router.plan(shape), &call.arguments);
+                uses_tables |= !shape.accesses.is_empty();
+            }
+            let fanout = transaction
+                .place_count()
+                .map_or(Fanout::ALL, |places| Fanout::of(places, profile.shards()));
+            mean.add(
+                f64::from(uses_tables),
+                1.0 - fanout.single_shard_probability(profile.shards()),
+            );
+        }
+        mean.get()
     }
 
     /// The effect of isolating a group's largest tenant on the rows or the calls, whichever it has

@@ -15,8 +15,8 @@
 //! - `optimize` searches, and `isolation` adds a design for a large tenant. `describe`, `metrics`
 //!   and `grounds` turn the results into a `ranking`.
 //!
-//! `rank` runs these stages. The model can be wrong, so the finalists are then simulated. `rerank`
-//! adds to each cost what the model underestimated, and may put another finalist first.
+//! `rank` runs these stages. Statements are routed as the target would route them, and only
+//! placements that the target offers are tried, so two targets may get different designs.
 //!
 //! For example, if most transactions use one customer and that customer's orders, then
 //! `customers.id` and `orders.customer_id` hold the same identifier. Sharding both tables by it
@@ -37,12 +37,11 @@
 //!   which the workload hardly uses is still placed sensibly.
 //! - A *repair* adds an implied shard key to a statement that would otherwise scatter.
 //!
-//! The model's estimates are compared with the simulation's measurements, so both must count shards
-//! in the same way. A call touches the shards of its rows and those of the global indexes that it
-//! uses. Any shard can serve a read of reference tables alone, so that read is a single-shard call
-//! and adds no shard to its transaction. A write to a reference table touches every shard, but is
-//! not a scatter. The largest tenant is the key value with the largest share of all rows of sharded
-//! tables, or of all calls.
+//! A call touches the shards of its rows and those of the global indexes that it uses. Any shard can
+//! serve a read of reference tables alone, so that read is a single-shard call and adds no shard to
+//! its transaction. A write to a reference table touches every shard, but is not a scatter. The
+//! largest tenant is the key value with the largest share of all rows of sharded tables, or of all
+//! calls.
 
 mod backfill;
 mod candidate_keys;
@@ -84,16 +83,10 @@ use cost::CostModel;
 use describe::{Description, Namer};
 use profile::Profile;
 pub use ranking::{
-    CostPart, Evaluation, Grounds, KeyUse, LargeTenant, Measure, Plan, Ranking, Relief, Rival,
-    Route,
+    CostPart, Evaluation, Grounds, KeyUse, LargeTenant, Measure, PricedPlan, Ranking, Relief, Rival,
 };
 pub use size::Size;
 use space::Space;
-
-/// The simulation replays a sample, so it overrules the model only by more than this factor.
-const RERANK_MARGIN: f64 = 1.1;
-/// A simulation is ignored if one call in this many failed, or more.
-const CALLS_PER_TOLERATED_FAILURE: u64 = 10;
 
 /// Returns up to three finalists, a design that isolates a large tenant if none of them does, and
 /// the baseline. Fails if the options do not fit the schema.
@@ -138,48 +131,7 @@ pub(crate) fn rank(
 }
 
 /// The position at which a design of this cost belongs. The finalists arrive in order, so only the
-/// designs that were added to them can move up, and those never displace the recommendation.
+/// designs that were added to them can move up.
 fn position_by_cost(ranked: &[Candidate], cost: f64) -> usize {
-    (1..ranked.len()).find(|&position| ranked[position].cost > cost).unwrap_or(ranked.len())
-}
-
-/// Lets the measurements correct the order, once all finalists have one. A design takes the lead if
-/// it obeys the pins and its corrected cost is clearly lower than the leader's.
-pub fn rerank(ranking: &mut Ranking) {
-    let Ranking { candidates, evaluations, .. } = ranking;
-    if candidates.iter().any(|candidate| candidate.measured.is_none()) {
-        return;
-    }
-    for position in 1..candidates.len() {
-        if evaluations[position].obeys_pins
-            && let Some(challenger) = corrected_cost(&candidates[position])
-            && let Some(leader) = corrected_cost(&candidates[0])
-            && challenger * RERANK_MARGIN < leader
-        {
-            // The challenger moves to the front, and those that it passes keep their order.
-            candidates[..=position].rotate_right(1);
-            evaluations[..=position].rotate_right(1);
-        }
-    }
-}
-
-/// The model's cost plus that of the shards and cross-shard commits which only the simulation
-/// found. Returns `None` if the simulation is missing or unreliable.
-///
-/// The unit of cost is a call to one shard, so each missed shard per call adds 1. For example, a
-/// design of cost 1.3 that was estimated at 1.2 shards per call and measured at 2.0 costs 2.1.
-fn corrected_cost(candidate: &Candidate) -> Option<f64> {
-    let run = candidate.measured.as_ref()?;
-    if run.failed_calls * CALLS_PER_TOLERATED_FAILURE >= run.calls {
-        return None;
-    }
-    let (measured, estimated) = (&run.metrics, &candidate.estimated);
-    let missed_shards = underestimate(measured.shards_per_call, estimated.shards_per_call)?;
-    let missed_commits = underestimate(measured.cross_shard_share, estimated.cross_shard_share);
-    Some(candidate.cost + missed_shards + weights::TWO_PHASE_COMMIT * missed_commits.unwrap_or(0.0))
-}
-
-/// The amount, or zero, by which a measurement exceeds its estimate; `None` if either is unknown.
-fn underestimate(measured: Option<f64>, estimated: Option<f64>) -> Option<f64> {
-    Some((measured? - estimated?).max(0.0))
+    ranked.iter().position(|candidate| candidate.cost > cost).unwrap_or(ranked.len())
 }

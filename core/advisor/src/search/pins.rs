@@ -35,6 +35,10 @@ pub(super) fn validate(tables: &[Table], options: &Options) -> Result<Vec<Pin>, 
             return Err(error(pin, "it is pinned twice"));
         }
         check(pin, &tables[position]).map_err(|reason| error(pin, &reason))?;
+        // The user may have switched targets since making the pin. The answer mentions the omission.
+        if !options.target.can_follow(pin) {
+            continue;
+        }
         pins[position] = pin.clone();
         // The shard key already routes a lookup, so a global index on it would only cost writes.
         if let Some([key]) = pin.key.as_deref()

@@ -7,9 +7,6 @@
 //! For example, 100 calls of a query that joins `orders` and `items` count as 50 calls on each
 //! table, and as 50 filters on each of the joined columns.
 //!
-//! The later stages ask only whether two logged values are equal, so `value_hashes` reduces the
-//! arguments of a sampled call to hashes.
-//!
 //! The parent module defines assumed calls, and the crate's documentation defines templates,
 //! shapes, accesses and traced workloads.
 
@@ -17,21 +14,19 @@ use super::names;
 use super::optional::NotNullUse;
 use super::weights::{ASSUMED_CALLS, ASSUMED_PER_TRACED_CALL, ASSUMED_PER_UNTRACED_CALL};
 use crate::access::names::columns_by_name;
-use crate::access::{Analysis, Binding, ColumnId, Operation, Shape};
+use crate::access::{Analysis, ColumnId, Operation, Shape, positions};
 use crate::model::{Call, Column, Input, Options, Relation, Table};
 use crate::risks::{self, KeyRisk};
 use crate::sizing::Outlook;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::{vec, vec::Vec};
-use shardlab_base::hash::{fnv1a_64, mix};
+use shardlab_base::hash::mix;
+use shardlab_routing::Abilities;
 
 /// The sample is thinned to about this many transactions and calls, whichever limit is stricter.
 const MAX_TRANSACTIONS: usize = 1000;
 const MAX_SAMPLED_CALLS: usize = 20_000;
-/// Further values of a list or an array are ignored, and so are further bytes of a long value.
-const MAX_LIST_VALUES: usize = 64;
-const MAX_HASHED_BYTES: usize = 256;
 /// The extra cost of a scatter over three shards. Two are priced as three, since clusters grow.
 const MIN_SCATTER_COST: f64 = 2.0;
 
@@ -203,6 +198,10 @@ impl<'a> Profile<'a> {
         &self.usage[id.table].columns[id.column]
     }
 
+    pub(super) fn abilities(&self) -> &'static Abilities {
+        self.options.target.abilities()
+    }
+
     pub(super) fn shards(&self) -> f64 {
         self.options.shards as f64
     }
@@ -276,90 +275,8 @@ fn link_columns(relation: &Relation, child: &Table, parent: &Table) -> Option<Ve
     (!columns.is_empty()).then_some(columns)
 }
 
-/// The positions of the named columns; `None` if the table lacks one of them.
-pub(super) fn positions(table: &Table, names: &[String]) -> Option<Vec<usize>> {
-    names.iter().map(|name| table.position(name)).collect()
-}
-
 /// Whether the column alone has a unique index.
 pub(super) fn is_unique(table: &Table, column: usize) -> bool {
     let name = table.columns[column].name.as_str();
     table.indexes.iter().any(|index| index.is_unique && index.columns == [name])
-}
-
-/// The hashes of the distinct values that a call gives to a binding; empty if they are unknown.
-pub(super) fn value_hashes(binding: &Binding, call: &Call) -> Vec<u64> {
-    sorted_distinct(hashes_in_written_order(binding, call))
-}
-
-/// The hashes of the distinct values that a call gives to a key, from the classes of its columns.
-/// The result is empty if the values of any column are unknown.
-///
-/// The lists of one predicate are paired by position, so `(a, b) IN ((1, 5), (2, 6))` gives two
-/// keys. Those of different predicates are multiplied, so `a IN (1, 2) AND b IN (5, 6)` gives four.
-pub(super) fn key_hashes(shape: &Shape, classes: &[usize], call: &Call) -> Vec<u64> {
-    // A key's hash is the XOR of one hash for each column, so that it does not depend on how the
-    // columns are divided among the predicates.
-    let mut rows_by_predicate: BTreeMap<Option<usize>, Vec<u64>> = BTreeMap::new();
-    for (position, &class) in classes.iter().enumerate() {
-        let mut hashes = match &shape.classes[class] {
-            Binding::Computed(count) => computed_hashes(*count, call),
-            binding => hashes_in_written_order(binding, call),
-        };
-        // Each column is mixed a different number of times, which tells (1, 2) from (2, 1).
-        for hash in &mut hashes {
-            *hash = (position + 1..classes.len()).fold(*hash, |hash, _| mix(hash));
-        }
-        let rows = rows_by_predicate.entry(shape.predicates[class]);
-        rows.and_modify(|rows| *rows = hash_pairs(rows, &hashes)).or_insert(hashes);
-    }
-    let factors = rows_by_predicate.into_values().map(sorted_distinct);
-    factors.reduce(|left, right| hash_product(&left, &right)).unwrap_or_default()
-}
-
-/// Stand-ins for `count` distinct values that a call computes from its arguments. The log does not
-/// show those values, but calls with equal arguments compute the same ones.
-fn computed_hashes(count: usize, call: &Call) -> Vec<u64> {
-    let hashes = call.arguments.iter().map(|argument| hash_literal(argument));
-    let seed = hashes.fold(call.template as u64, |seed, hash| mix(seed ^ hash));
-    (0..count.min(MAX_LIST_VALUES) as u64).map(|position| mix(seed ^ position)).collect()
-}
-
-/// Combines two lists of hashes by position. The shorter list is repeated, so that one tenant with
-/// three order numbers gives three keys. The result is empty if either list is.
-fn hash_pairs(left: &[u64], right: &[u64]) -> Vec<u64> {
-    let pairs = left.iter().cycle().zip(right.iter().cycle());
-    pairs.take(left.len().max(right.len())).map(|(first, second)| first ^ second).collect()
-}
-
-/// Combines each hash of `left` with each of `right`.
-fn hash_product(left: &[u64], right: &[u64]) -> Vec<u64> {
-    let product = left.iter().flat_map(|first| right.iter().map(move |second| first ^ second));
-    sorted_distinct(product.take(MAX_LIST_VALUES).collect())
-}
-
-fn sorted_distinct(mut hashes: Vec<u64>) -> Vec<u64> {
-    hashes.sort_unstable();
-    hashes.dedup();
-    hashes
-}
-
-fn hashes_in_written_order(binding: &Binding, call: &Call) -> Vec<u64> {
-    let argument = |position: &usize| call.arguments.get(*position).map(String::as_str);
-    let literals: Vec<&str> = match binding {
-        Binding::Free | Binding::Constant | Binding::Computed(_) => Vec::new(),
-        Binding::Parameter(position) => argument(position).into_iter().collect(),
-        Binding::List(list) => list.iter().filter_map(argument).take(MAX_LIST_VALUES).collect(),
-        Binding::Array(position) => match argument(position) {
-            Some(array) => array.split(',').take(MAX_LIST_VALUES).collect(),
-            None => Vec::new(),
-        },
-    };
-    literals.into_iter().map(hash_literal).collect()
-}
-
-/// Hashes a value without its quotes or array brackets, so that `'7'` and `7` agree.
-pub(super) fn hash_literal(literal: &str) -> u64 {
-    let text = literal.trim_start_matches("ARRAY[").trim_matches(['\'', '"', '{', '}', ']', ' ']);
-    fnv1a_64(&text.as_bytes()[..text.len().min(MAX_HASHED_BYTES)])
 }

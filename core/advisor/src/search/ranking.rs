@@ -5,7 +5,7 @@
 //! documentation defines finalists, pins, templates and the baseline.
 
 use super::size::Size;
-use crate::model::{Candidate, Evidence, KeyCandidate, Placement};
+use crate::model::{Candidate, Evidence, KeyCandidate, Placement, Route};
 use alloc::{string::String, vec::Vec};
 
 /// The designs that the search recommends, and the keys that it considered.
@@ -23,7 +23,7 @@ pub struct Ranking {
 #[derive(Clone, Debug, Default)]
 pub struct Evaluation {
     /// The plan of each template; `None` for one that was not understood.
-    pub plans: Vec<Option<Plan>>,
+    pub plans: Vec<Option<PricedPlan>>,
     /// The parts of `Candidate::cost`, in the same order for every design.
     pub costs: Vec<CostPart>,
     /// Whether the design satisfies all pins. Only the baseline may violate them.
@@ -117,28 +117,14 @@ pub struct CostPart {
 /// The way in which a statement runs under a design. The statement is taken as it is written,
 /// except that an INSERT supplies a backfilled key.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Plan {
+pub struct PricedPlan {
     pub route: Route,
     /// The cost of one call, where 1 is a call to one shard. `Candidate::cost` includes it,
     /// multiplied by the template's share of the understood calls.
     pub cost: f64,
-    /// The positions of the tables that the statement must look for on every shard.
-    pub unrouted_tables: Vec<usize>,
-    /// Whether the statement combines tables whose rows are on different shards.
-    pub has_distributed_join: bool,
-}
-
-/// How a statement reaches its shards. If several variants apply, the last one is reported.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Route {
-    #[default]
-    SingleShard,
-    /// Gives several key values, or also writes a global index.
-    MultiShard,
-    /// Finds the shard through a global index.
-    GlobalIndex,
-    /// Writes every copy of a reference table.
-    ReferenceWrite,
-    /// Goes to every shard for lack of a key.
-    Scatter,
+    /// The expected number of shards of one call, if hashing is random. For a refused statement,
+    /// this is the number that its work would need.
+    pub shards: f64,
+    /// Whether the statement uses an unsharded table.
+    pub uses_first_shard: bool,
 }

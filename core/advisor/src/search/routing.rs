@@ -1,48 +1,67 @@
 //! Prices a statement under a design.
 //!
-//! Each access is given a `Site`, which says where its rows are found. Accesses with equal sites
-//! are joined locally. A call costs 1, plus the extra shards of its most expensive site, plus a
-//! charge for each further site and for each copy or global index that it writes.
+//! `shardlab_routing` plans the statement as the target would run it, and this module puts a price
+//! on that plan. A call costs 1, plus the extra shards of its most expensive access, plus a charge
+//! for each further site, for each side effect of a write, and for being refused.
 //!
-//! For example, on four shards, a read that gives the shard key costs 1 and a scatter costs 4. If a
-//! scattering statement implies the key, the application could repair it by adding the key, so part
-//! of the extra cost is waived. The reported route still describes the statement as it is written.
+//! For example, on four shards, a read that gives the shard key costs 1 and a scatter costs 4.
+//!
+//! The price anticipates two changes to the application. If a scattering statement implies the key,
+//! the application could repair it by adding the key, so part of the extra cost is waived. And a
+//! design with a lookup table assumes that the application will read it. The reported route and
+//! the metrics still describe the statement as it is written.
 //!
 //! An access is identified by its position in the statement's shape. The parent module defines
 //! states and groups, and `statements` explains when a key is given or implied.
 
 use super::cost::CostModel;
 use super::fanout::Fanout;
-use super::ranking::{Plan, Route};
-use super::statements::{Implied, KeyJoin, Statement, gives_column, writes_index};
+use super::ranking::PricedPlan;
+use super::statements::{ASSUMED_LIST_LENGTH, Implied, Statement};
 use super::weights::{
-    DISTRIBUTED_JOIN, INDEX_LOOKUP, INDEX_WRITE, REPAIR_DISCOUNT, REPLICATED_WRITE,
+    CONSTRAINT_CHECK, DISTRIBUTED_JOIN, INDEX_LOOKUP, INDEX_WRITE, REFUSAL, REPAIR_DISCOUNT,
+    REPLICATED_WRITE,
 };
-use crate::access::Operation;
-use crate::model::Placement;
 use alloc::vec::Vec;
+use shardlab_routing::{Keys, Layout, Plan, Reach, Refusal, Router, SideEffectKind, TableLayout};
 
-/// A statement counts as single-shard from this probability on, which allows for rounding errors.
-const NEARLY_CERTAIN: f64 = 0.999;
+/// A state of the search, as the routing analysis sees it.
+pub(super) struct StateLayout<'a> {
+    pub model: &'a CostModel<'a>,
+    pub state: &'a [usize],
+}
 
-/// The location of the rows of one access.
+impl Layout for StateLayout<'_> {
+    fn table(&self, table: usize) -> &TableLayout {
+        &self.model.choice(self.state, table).layout
+    }
+}
+
+impl StateLayout<'_> {
+    pub(super) fn router(&self) -> Router<'_> {
+        let profile = &self.model.space.profile;
+        Router { schema: &profile.analysis.schema, layout: self, abilities: profile.abilities() }
+    }
+}
+
+/// The shards of one access, for pricing. Accesses with equal sites are joined locally.
+#[derive(Clone, Copy)]
+struct Visit {
+    site: Site,
+    /// The cost beyond that of a call to one shard.
+    extra_cost: f64,
+}
+
+/// Identifies a set of shards within one statement.
 #[derive(Clone, Copy, PartialEq)]
 enum Site {
-    /// The table is unsharded.
-    FirstShard,
-    /// The statement gives the key. Two keys of one group that have the same fan-out are assumed to
-    /// get the same values, even from separate parameters, and so share the site.
-    Keyed { group: usize, fanout: Fanout },
-    /// A global index finds the shard.
-    Indexed { access: usize },
-    /// The key has no value but is equated with other columns. Every shard is asked, but the tables
-    /// of one group that are joined on their keys share the site.
-    Joined { group: usize, join: KeyJoin },
-    /// A repair has joined the key with the other implied keys of its group, but has no value for
-    /// it. Every shard is still asked.
-    JoinedByRepair { group: usize },
-    /// Every shard is asked, and no other access shares the site.
-    Scattered { access: usize },
+    /// A site of the plan.
+    Planned(usize),
+    /// The shard of a key value that a repair has added for these co-located tables.
+    AddedKey { colocation: Option<usize> },
+    /// A repair has joined the keys of these co-located tables, but has no value for them. Every
+    /// shard is still asked.
+    AddedJoin { colocation: Option<usize> },
 }
 
 /// A shard key that the other columns of an access determine.
@@ -54,225 +73,218 @@ struct ImpliedKey {
 
 /// A statement as it would run if the application added the keys that it implies.
 struct Repair {
-    sites: Vec<Site>,
+    visits: Vec<Visit>,
     /// The part of the saving that is credited, since the application may not have the keys.
     discount: f64,
 }
 
-/// The writes of one call beyond those to the rows' own shards.
-#[derive(Default)]
-struct ExtraWrites {
-    reference_tables: usize,
-    global_indexes: usize,
-}
-
-/// A statement's plan for the report, with the fan-out from which the metrics are estimated.
-pub(super) struct PlannedStatement {
-    pub plan: Plan,
-    /// The spread of one call, including its writes to copies and global indexes.
-    pub fanout: Fanout,
-}
-
-impl Site {
-    fn is_scatter(self) -> bool {
-        matches!(self, Self::Joined { .. } | Self::JoinedByRepair { .. } | Self::Scattered { .. })
-    }
-
-    fn fanout(self, shards: f64) -> Fanout {
-        match self {
-            Self::FirstShard => Fanout::of(1, shards),
-            Self::Keyed { fanout, .. } => fanout,
-            // The index entry and the row are hashed independently.
-            Self::Indexed { .. } => Fanout::of(2, shards),
-            Self::Joined { .. } | Self::JoinedByRepair { .. } | Self::Scattered { .. } => {
-                Fanout::ALL
-            }
-        }
-    }
+/// One statement with its plan under one design.
+struct Pricing<'a> {
+    model: &'a CostModel<'a>,
+    state: &'a [usize],
+    router: Router<'a>,
+    statement: &'a Statement<'a>,
+    plan: Plan,
 }
 
 impl CostModel<'_> {
     /// The cost of one call.
     pub(super) fn call_cost(&self, statement: &Statement<'_>, state: &[usize]) -> f64 {
-        let sites = self.sites(statement, state);
-        let mut cost = self.access_cost(&sites);
-        if sites.iter().any(|site| site.is_scatter()) {
-            let repair = self.repair(statement, state);
-            let saving = (cost - self.access_cost(&repair.sites)).max(0.0);
-            cost -= repair.discount * saving;
-        }
-        let writes = self.extra_writes(statement, state);
-        let further_copies = writes.reference_tables as f64 * self.space.profile.scatter_cost();
-        cost + REPLICATED_WRITE * further_copies + INDEX_WRITE * writes.global_indexes as f64
+        Pricing::new(&StateLayout { model: self, state }, statement).cost()
     }
 
     /// Describes how a statement runs under a design.
-    pub(super) fn plan(&self, statement: &Statement<'_>, state: &[usize]) -> PlannedStatement {
-        let shards = self.space.profile.shards();
-        let sites = self.sites(statement, state);
-        let writes = self.extra_writes(statement, state);
-        let writes_copies = writes.reference_tables > 0;
-        let site_fanout =
-            sites.iter().map(|site| site.fanout(shards)).fold(Fanout::EMPTY, Fanout::and);
-        let write_fanout =
-            if writes_copies { Fanout::ALL } else { Fanout::of(writes.global_indexes, shards) };
-        let fanout = site_fanout.and(write_fanout);
+    pub(super) fn plan(&self, statement: &Statement<'_>, state: &[usize]) -> PricedPlan {
+        let layout = StateLayout { model: self, state };
+        let pricing = Pricing::new(&layout, statement);
+        PricedPlan {
+            route: pricing.plan.route(),
+            cost: pricing.cost(),
+            shards: pricing.fanout().expected_shards(pricing.shards()),
+            uses_first_shard: pricing.plan.steps.iter().any(|step| step.reach == Reach::FirstShard),
+        }
+    }
+}
 
-        let accesses = &statement.shape.accesses;
-        let scattering = (0..accesses.len())
-            .filter(|&access| self.site(statement, access, state).is_some_and(Site::is_scatter));
-        let unrouted_tables = distinct(scattering.map(|access| accesses[access].table));
-        let route = if !unrouted_tables.is_empty() {
-            Route::Scatter
-        } else if writes_copies {
-            Route::ReferenceWrite
-        } else if sites.iter().any(|site| matches!(site, Site::Indexed { .. })) {
-            Route::GlobalIndex
-        } else if fanout.single_shard_probability(shards) < NEARLY_CERTAIN {
-            Route::MultiShard
-        } else {
-            Route::SingleShard
-        };
-        let cost = self.call_cost(statement, state);
-        let plan = Plan { route, cost, unrouted_tables, has_distributed_join: sites.len() > 1 };
-        PlannedStatement { plan, fanout }
+impl<'a> Pricing<'a> {
+    fn new(layout: &'a StateLayout<'a>, statement: &'a Statement<'a>) -> Self {
+        let router = layout.router();
+        let plan = router.plan(statement.shape);
+        Self { model: layout.model, state: layout.state, router, statement, plan }
     }
 
-    /// The site of one access; `None` for a reference table, which every shard has.
-    fn site(&self, statement: &Statement<'_>, access: usize, state: &[usize]) -> Option<Site> {
-        let shape = statement.shape;
-        let table = shape.accesses[access].table;
-        let choice = self.choice(state, table);
-        let Some(key) = choice.key else {
-            return (choice.placement == Placement::Unsharded).then_some(Site::FirstShard);
-        };
-        let group = self.space.keys[table][key].group;
-        let routing = statement.routings[access][key];
-        let is_given = |&column: &usize| gives_column(shape, &shape.accesses[access], column);
-        Some(if let Some(fanout) = routing.fanout {
-            Site::Keyed { group, fanout }
-        } else if choice.indexes.iter().any(is_given) {
-            Site::Indexed { access }
-        } else if let Some(join) = routing.join {
-            Site::Joined { group, join }
-        } else {
-            Site::Scattered { access }
-        })
+    fn shards(&self) -> f64 {
+        self.model.space.profile.shards()
     }
 
-    /// The distinct sites of a statement.
-    fn sites(&self, statement: &Statement<'_>, state: &[usize]) -> Vec<Site> {
-        let accesses = 0..statement.shape.accesses.len();
-        distinct(accesses.filter_map(|access| self.site(statement, access, state)))
+    fn cost(&self) -> f64 {
+        let accesses = 0..self.plan.steps.len();
+        let visits: Vec<Visit> = accesses.clone().filter_map(|access| self.visit(access)).collect();
+        let mut cost = self.access_cost(&visits);
+        if accesses.into_iter().any(|access| self.is_repairable(access)) {
+            let repair = self.repair();
+            cost -= repair.discount * (cost - self.access_cost(&repair.visits)).max(0.0);
+        }
+        let side_effects = self.plan.side_effects.iter();
+        cost + side_effects.map(|effect| self.side_effect_cost(&effect.kind)).sum::<f64>()
     }
 
-    /// The cost of reaching the sites, which happens in parallel, and of joining across them.
-    fn access_cost(&self, sites: &[Site]) -> f64 {
-        let profile = &self.space.profile;
-        let extra_costs = sites.iter().map(|site| match site {
-            Site::FirstShard => 0.0,
-            Site::Keyed { fanout, .. } => fanout.expected_shards(profile.shards()) - 1.0,
-            Site::Indexed { .. } => INDEX_LOOKUP,
-            Site::Joined { .. } | Site::JoinedByRepair { .. } | Site::Scattered { .. } => {
-                profile.scatter_cost()
+    /// The spread of one call, including its side effects.
+    fn fanout(&self) -> Fanout {
+        let mut fanout = Fanout::EMPTY;
+        for (access, step) in self.plan.steps.iter().enumerate() {
+            // The accesses of one site need the same shards, unless one of them cannot be pruned.
+            if step.site == Some(access) || step.reach.is_scatter() {
+                fanout = fanout.and(self.access_fanout(access));
             }
-        });
-        // The rows of one site stay in place, and those of the others are sent there.
-        let moved_inputs = sites.len().saturating_sub(1);
-        1.0 + extra_costs.fold(0.0, f64::max) + DISTRIBUTED_JOIN * moved_inputs as f64
+        }
+        for effect in &self.plan.side_effects {
+            let is_everywhere = effect.kind == SideEffectKind::WriteCopies;
+            fanout = fanout.and(if is_everywhere { Fanout::ALL } else { self.of_keys(Keys::One) });
+        }
+        fanout
     }
 
-    /// Adds the implied key to each scattering access. If any access implies a value for the key's
+    /// The spread of key values that the statement's text does not count.
+    fn of_keys(&self, keys: Keys) -> Fanout {
+        Fanout::of(if keys == Keys::One { 1 } else { ASSUMED_LIST_LENGTH }, self.shards())
+    }
+
+    fn access_fanout(&self, access: usize) -> Fanout {
+        match self.plan.steps[access].reach {
+            Reach::AnyShard | Reach::Colocated => Fanout::EMPTY,
+            Reach::FirstShard | Reach::Key(Keys::One) => self.of_keys(Keys::One),
+            Reach::Key(Keys::Several) => {
+                let key = self.model.choice(self.state, self.table(access)).key;
+                let counted = key.and_then(|key| self.statement.routings[access][key].fanout);
+                counted.unwrap_or_else(|| self.of_keys(Keys::Several))
+            }
+            // The index entry and the row are hashed independently.
+            Reach::Index { keys, .. } => self.of_keys(Keys::One).and(self.of_keys(keys)),
+            Reach::Join { keys, .. } => self.of_keys(keys),
+            Reach::Range | Reach::Computed => self.of_keys(Keys::Several),
+            Reach::EveryShard { .. } => Fanout::ALL,
+        }
+    }
+
+    fn table(&self, access: usize) -> usize {
+        self.statement.shape.accesses[access].table
+    }
+
+    /// The visit of one access; `None` for a reference table, which every shard has.
+    fn visit(&self, access: usize) -> Option<Visit> {
+        let step = self.plan.steps[access];
+        let further_shards = |fanout: Fanout| fanout.expected_shards(self.shards()) - 1.0;
+        let extra_cost = match step.reach {
+            Reach::EveryShard { lookup_column: None } => self.model.space.profile.scatter_cost(),
+            Reach::EveryShard { lookup_column: Some(_) } => INDEX_LOOKUP,
+            Reach::Index { keys, .. } => INDEX_LOOKUP + further_shards(self.of_keys(keys)),
+            _ => further_shards(self.access_fanout(access)),
+        };
+        Some(Visit { site: Site::Planned(step.site?), extra_cost })
+    }
+
+    /// The cost of the visits, which happen in parallel, and of joining across their sites.
+    fn access_cost(&self, visits: &[Visit]) -> f64 {
+        let extra_cost = visits.iter().map(|visit| visit.extra_cost).fold(0.0, f64::max);
+        // The rows of one site stay in place, and those of the others are sent there.
+        let is_new_site = |position: &usize| {
+            visits[..*position].iter().all(|earlier| earlier.site != visits[*position].site)
+        };
+        let moved_inputs = (1..visits.len()).filter(is_new_site).count();
+        // A repair that brings the statement to one shard also ends its refusal. The other refusals
+        // are not priced here: no key avoids that of an upsert, and `hazards` covers key updates.
+        let is_refused = self.plan.refusals.iter().any(|refusal| match refusal {
+            Refusal::Join { .. } => moved_inputs > 0,
+            Refusal::KeylessWrite { .. } | Refusal::Lock => extra_cost > 0.0,
+            Refusal::KeyUpdate { .. } | Refusal::Upsert { .. } => false,
+        });
+        1.0 + extra_cost + DISTRIBUTED_JOIN * moved_inputs as f64 + REFUSAL * f64::from(is_refused)
+    }
+
+    fn side_effect_cost(&self, kind: &SideEffectKind) -> f64 {
+        match kind {
+            SideEffectKind::WriteCopies => {
+                REPLICATED_WRITE * self.model.space.profile.scatter_cost()
+            }
+            SideEffectKind::WriteIndex(_) | SideEffectKind::CheckUnique(_) => INDEX_WRITE,
+            SideEffectKind::CheckParent(_) | SideEffectKind::CheckChildren(_) => CONSTRAINT_CHECK,
+            // `hazards` charges the table for a key that changes.
+            SideEffectKind::MoveRow => 0.0,
+        }
+    }
+
+    /// Whether adding the shard key would make an access cheaper.
+    fn is_repairable(&self, access: usize) -> bool {
+        let reach = self.plan.steps[access].reach;
+        matches!(reach, Reach::EveryShard { lookup_column: None } | Reach::Join { .. })
+    }
+
+    /// Adds the implied key to each repairable access. If any access implies a value for the key's
     /// group, the repaired access goes to that value's shard. Otherwise it still scatters, but is
     /// joined locally with the other repaired accesses of the group.
-    fn repair(&self, statement: &Statement<'_>, state: &[usize]) -> Repair {
-        let accesses = 0..statement.shape.accesses.len();
-        let keys = accesses.clone().filter_map(|access| self.implied_key(statement, access, state));
-        let groups_with_value = distinct(keys.filter(|key| key.has_value).map(|key| key.group));
-        let one_value = Fanout::of(1, self.space.profile.shards());
+    fn repair(&self) -> Repair {
+        let accesses = 0..self.plan.steps.len();
+        let keys = accesses.clone().filter_map(|access| self.implied_key(access));
+        let groups_with_value: Vec<usize> =
+            keys.filter(|key| key.has_value).map(|key| key.group).collect();
 
-        let mut repair = Repair { sites: Vec::new(), discount: 1.0 };
+        let mut repair = Repair { visits: Vec::new(), discount: 1.0 };
         for access in accesses {
-            let Some(mut site) = self.site(statement, access, state) else { continue };
-            if site.is_scatter()
-                && let Some(ImpliedKey { group, .. }) = self.implied_key(statement, access, state)
+            let Some(mut visit) = self.visit(access) else { continue };
+            if self.is_repairable(access)
+                && let Some(ImpliedKey { group, .. }) = self.implied_key(access)
             {
-                site = if groups_with_value.contains(&group) {
-                    Site::Keyed { group, fanout: one_value }
+                let colocation = self.router.colocation(self.table(access));
+                if groups_with_value.contains(&group) {
+                    visit = Visit { site: self.site_of_one_key(colocation), extra_cost: 0.0 };
                 } else {
-                    Site::JoinedByRepair { group }
-                };
-                let discount = if self.joins_routed_parent(statement, access, state) {
+                    visit.site = Site::AddedJoin { colocation };
+                }
+                let discount = if self.joins_routed_parent(access) {
                     REPAIR_DISCOUNT
                 } else {
-                    self.repair_discounts[group]
+                    self.model.repair_discounts[group]
                 };
                 // The repair is only as likely as its least likely part.
                 repair.discount = repair.discount.min(discount);
             }
-            if !repair.sites.contains(&site) {
-                repair.sites.push(site);
-            }
+            repair.visits.push(visit);
         }
         repair
     }
 
+    /// The site of a key value that a repair adds. If the statement already gives one value to a
+    /// co-located table, the added one is that value.
+    fn site_of_one_key(&self, colocation: Option<usize>) -> Site {
+        let mut steps = self.plan.steps.iter().enumerate();
+        let given = steps.find(|&(access, step)| {
+            step.reach == Reach::Key(Keys::One)
+                && self.router.colocation(self.table(access)) == colocation
+        });
+        given.and_then(|(_, step)| step.site).map_or(Site::AddedKey { colocation }, Site::Planned)
+    }
+
     /// The access's shard key, if its table is sharded and the statement implies that key.
-    fn implied_key(
-        &self,
-        statement: &Statement<'_>,
-        access: usize,
-        state: &[usize],
-    ) -> Option<ImpliedKey> {
-        let table = statement.shape.accesses[access].table;
-        let key = self.choice(state, table).key?;
-        let implied = statement.routings[access][key].implied;
-        let group = self.space.keys[table][key].group;
+    fn implied_key(&self, access: usize) -> Option<ImpliedKey> {
+        let table = self.table(access);
+        let key = self.model.choice(self.state, table).key?;
+        let implied = self.statement.routings[access][key].implied;
+        let group = self.model.space.keys[table][key].group;
         let has_value = implied == Implied::ByValue;
         (implied != Implied::No).then_some(ImpliedKey { group, has_value })
     }
 
     /// Whether a backfilled table is joined to its parent, whose key the statement already gives.
     /// The application then certainly has the key at hand.
-    fn joins_routed_parent(
-        &self,
-        statement: &Statement<'_>,
-        access: usize,
-        state: &[usize],
-    ) -> bool {
-        let accesses = &statement.shape.accesses;
-        let key = self.key(state, accesses[access].table);
+    fn joins_routed_parent(&self, access: usize) -> bool {
+        let key = self.model.key(self.state, self.table(access));
         let Some(backfill) = key.and_then(|key| key.backfill) else { return false };
         let is_routed_parent = |other: usize| {
-            accesses[other].table == backfill.parent
-                && statement.routings[other][backfill.parent_key].gives_key()
+            self.table(other) == backfill.parent
+                && self.statement.routings[other][backfill.parent_key].gives_key()
         };
-        let mut joins = statement.shape.joins.iter().flat_map(|join| join.both_ways());
+        let mut joins = self.statement.shape.joins.iter().flat_map(|join| join.both_ways());
         joins.any(|join| join.left.access == access && is_routed_parent(join.right.access))
     }
-
-    fn extra_writes(&self, statement: &Statement<'_>, state: &[usize]) -> ExtraWrites {
-        let mut writes = ExtraWrites::default();
-        for access in &statement.shape.accesses {
-            if access.operation == Operation::Read {
-                continue;
-            }
-            let choice = self.choice(state, access.table);
-            writes.reference_tables += usize::from(choice.placement == Placement::Reference);
-            writes.global_indexes +=
-                choice.indexes.iter().filter(|&&column| writes_index(access, column)).count();
-        }
-        writes
-    }
-}
-
-/// The items without repetitions, in order. A linear search suits the few items of one statement.
-fn distinct<T: PartialEq>(items: impl Iterator<Item = T>) -> Vec<T> {
-    let mut found = Vec::new();
-    for item in items {
-        if !found.contains(&item) {
-            found.push(item);
-        }
-    }
-    found
 }

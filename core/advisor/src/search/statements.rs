@@ -1,30 +1,28 @@
-//! Works out how each statement would be routed under each candidate key.
+//! Gathers what the price of a statement needs beyond its plan, for each candidate key.
 //!
-//! The search prices a statement under many designs, but whether it gives a key depends only on
-//! that key. The answer is therefore computed once for each access and candidate key, and `routing`
-//! combines the answers for a design.
+//! The routing analysis tells whether a statement needs one key or several, but not how many, nor
+//! whether the application could add a missing key. Both depend only on the key, so they are
+//! computed once for each access and candidate key, and `routing` uses them for each design.
 //!
 //! For example, `WHERE project_id = $1` on `tasks` *gives* the key `project_id`. It does not give
 //! `tenant_id`, but it *implies* it if each project belongs to one tenant. The application could
 //! then repair the statement by adding that key; `repair` estimates how likely that is.
 //!
-//! A statement that lacks the key may still be routed by a global index. `gives_column` and
-//! `writes_index` tell whether an access could read such an index, and whether it must update it.
-//!
 //! The parent module defines domains, owners, actors, groups and repairs. The crate's
 //! documentation defines shapes, accesses and classes.
 
 use super::fanout::Fanout;
-use super::profile::{UnderstoodTemplate, is_unique, key_hashes};
+use super::profile::{UnderstoodTemplate, is_unique};
 use super::space::{Key, Space};
 use crate::access::{Access, Binding, ColumnId, Operation, Shape};
 use crate::model::{Call, Kind, Workload};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
+use shardlab_routing::values::key_hashes;
 
 /// The number of a template's sampled calls from which the length of its lists is estimated.
 const MAX_EXAMPLES: usize = 64;
-/// The length of an array parameter if no call shows it.
-const ASSUMED_ARRAY_LENGTH: usize = 4;
+/// The number of key values in an array, or in the rows of a join, if no call shows it.
+pub(super) const ASSUMED_LIST_LENGTH: usize = 4;
 /// Bounds the product of several lists, because the work for a fan-out grows with its keys.
 const MAX_WRITTEN_KEYS: usize = 10_000;
 
@@ -42,29 +40,9 @@ pub(super) struct Statement<'a> {
 /// The facts that a statement reveals about one candidate key of one access.
 #[derive(Clone, Copy)]
 pub(super) struct Routing {
-    /// `None` if the key is a backfill, or if one of its columns is equated with nothing.
-    pub join: Option<KeyJoin>,
     /// The spread of the given key values; `None` if the statement does not give the key.
     pub fanout: Option<Fanout>,
     pub implied: Implied,
-}
-
-/// Stands for the classes of a key's columns. Two accesses of one statement have the same `KeyJoin`
-/// exactly if the statement equates their keys, column by column.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct KeyJoin(usize);
-
-/// Numbers the lists of classes in one statement, so that pricing compares numbers and not lists.
-#[derive(Default)]
-struct KeyJoins {
-    by_classes: BTreeMap<Vec<usize>, KeyJoin>,
-}
-
-impl KeyJoins {
-    fn get_or_add(&mut self, classes: Vec<usize>) -> KeyJoin {
-        let next = KeyJoin(self.by_classes.len());
-        *self.by_classes.entry(classes).or_insert(next)
-    }
 }
 
 /// Whether other columns determine the key, so that the application could add it. Later variants
@@ -90,11 +68,10 @@ pub(super) fn compile<'a>(space: &Space<'a>) -> Vec<Statement<'a>> {
     let mut statements = Vec::new();
     for UnderstoodTemplate { position, shape, calls } in space.profile.templates() {
         let mut routings: Vec<Vec<Routing>> = Vec::new();
-        let mut joins = KeyJoins::default();
         for access in &shape.accesses {
-            let router = Router { space, shape, access, examples: &examples[position] };
+            let inspector = KeyInspector { space, shape, access, examples: &examples[position] };
             let keys = space.keys[access.table].iter();
-            routings.push(keys.map(|key| router.route(key, &mut joins)).collect());
+            routings.push(keys.map(|key| inspector.route(key)).collect());
         }
         let share = space.profile.share(calls);
         statements.push(Statement { template: position, shape, share, routings });
@@ -116,7 +93,7 @@ fn examples_by_template(workload: &Workload) -> Vec<Vec<&Call>> {
 }
 
 /// Computes the `Routing` of one access for any candidate key of its table.
-struct Router<'a> {
+struct KeyInspector<'a> {
     space: &'a Space<'a>,
     shape: &'a Shape,
     access: &'a Access,
@@ -124,26 +101,26 @@ struct Router<'a> {
     examples: &'a [&'a Call],
 }
 
-impl Router<'_> {
-    fn route(&self, key: &Key, joins: &mut KeyJoins) -> Routing {
+impl KeyInspector<'_> {
+    fn route(&self, key: &Key) -> Routing {
         let implied = self.implied(key);
         if key.backfill.is_some() {
             // The column does not exist yet, so no statement mentions it. After the backfill,
             // however, the application has to supply it in each INSERT.
             let is_insert = self.access.operation == Operation::Insert;
             let fanout = is_insert.then(|| Fanout::of(1, self.space.profile.shards()));
-            return Routing { join: None, fanout, implied };
+            return Routing { fanout, implied };
         }
         let classes: Option<Vec<usize>> =
             key.columns.iter().map(|&column| self.access.class_of(column)).collect();
         let Some(classes) = classes else {
             // A key column is equated with nothing. This access is no INSERT, which would equate
             // every column with its value or its default.
-            return Routing { join: None, fanout: None, implied };
+            return Routing { fanout: None, implied };
         };
         let is_given = classes.iter().all(|&class| self.shape.classes[class] != Binding::Free);
         let fanout = is_given.then(|| self.fanout(key, &classes));
-        Routing { join: Some(joins.get_or_add(classes)), fanout, implied }
+        Routing { fanout, implied }
     }
 
     /// The number of keys that the statement's text suggests. As in `key_hashes`, the lists of one
@@ -154,7 +131,7 @@ impl Router<'_> {
             let length = match &self.shape.classes[class] {
                 Binding::List(list) => list.len(),
                 Binding::Computed(count) => *count,
-                Binding::Array(_) => ASSUMED_ARRAY_LENGTH,
+                Binding::Array(_) => ASSUMED_LIST_LENGTH,
                 _ => 1,
             };
             let rows = rows_by_predicate.entry(self.shape.predicates[class]).or_insert(1);
@@ -172,13 +149,9 @@ impl Router<'_> {
             // A column with one value adds no keys, and the log may not show that value.
             let mut lists = classes.to_vec();
             lists.retain(|&class| !self.shape.classes[class].is_one_value());
-            let sampled_length = |call: &Call| key_hashes(self.shape, &lists, call).len().max(1);
+            let sampled_length =
+                |call: &Call| key_hashes(self.shape, &lists, &call.arguments).len().max(1);
             let lengths: Vec<usize> = self.examples.iter().copied().map(sampled_length).collect();
-            // `routing` joins two accesses locally only if their fan-outs are exactly equal. A list
-            // that always has one value must match `key = $1`, and a mean could be off by rounding.
-            if lengths.iter().all(|&length| length == 1) {
-                return Fanout::of(1, shards);
-            }
             return Fanout::mean(&lengths, shards);
         }
         // The rows of one INSERT are assumed to have the same parent, and so the same key.
@@ -241,10 +214,4 @@ impl Router<'_> {
 /// Whether the access filters `column` by a single value, so that a global index could serve it.
 pub(super) fn gives_column(shape: &Shape, access: &Access, column: usize) -> bool {
     access.operation != Operation::Insert && shape.binding(access, column).is_one_value()
-}
-
-/// Whether the access would have to maintain a global index on `column`.
-pub(super) fn writes_index(access: &Access, column: usize) -> bool {
-    matches!(access.operation, Operation::Insert | Operation::Delete)
-        || access.updated.contains(&column)
 }

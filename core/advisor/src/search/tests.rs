@@ -1,19 +1,20 @@
 //! Tests of the cost model and the search, on inputs that are small enough to price by hand. All
 //! use four shards, on which a scatter costs 3 more than a call to one shard.
 
+use super::PricedPlan;
 use super::describe::Namer;
 use super::distribution::Distribution;
 use super::domains::Domains;
 use super::fanout::Fanout;
-use super::profile::{Profile, key_hashes};
+use super::profile::Profile;
 use super::roles::{self, Role};
-use super::{Plan, Route};
 use crate::Advisor;
 use crate::access::{ColumnId, analyze};
 use crate::fixtures::{advise, assert_close, call, input, pin_key, template, traced_input};
-use crate::model::{ColumnStats, CommonValue, Input, Options, Pin, Placement, Template};
+use crate::model::{ColumnStats, CommonValue, Input, Options, Pin, Placement, Route, Template};
 use crate::sizing::Outlook;
 use alloc::{vec, vec::Vec};
+use shardlab_routing::values::key_hashes;
 
 const SHOP: &str = "
     create table countries (id int primary key, name text);
@@ -40,7 +41,7 @@ fn pinned_shop(templates: Vec<Template>) -> Advisor {
 }
 
 /// The plan of a template under the recommended design.
-fn plan(advisor: &Advisor, template: usize) -> &Plan {
+fn plan(advisor: &Advisor, template: usize) -> &PricedPlan {
     advisor.ranking.evaluations[0].plans[template].as_ref().unwrap()
 }
 
@@ -70,18 +71,19 @@ fn a_call_costs_its_shards_joins_and_extra_writes() {
     let local_join = "select * from customers c join orders on customer_id = c.id where c.id = $1";
     let distributed_join = "select * from orders join items on line = total where customer_id = $1";
     let cases = [
-        (ORDERS_OF_CUSTOMER, Route::SingleShard, 1.0),
-        (local_join, Route::SingleShard, 1.0),
-        ("select * from countries", Route::SingleShard, 1.0),
-        ("select * from orders where customer_id in ($1, $2)", Route::MultiShard, 1.75),
+        (ORDERS_OF_CUSTOMER, Route::OneShard, 1.0),
+        (local_join, Route::OneShard, 1.0),
+        ("select * from countries", Route::OneShard, 1.0),
+        ("select * from orders where customer_id in ($1, $2)", Route::SeveralKeys, 1.75),
         ("select * from orders where total > $1", Route::Scatter, 1.0 + 3.0),
         // `items` is read on every shard, and is one input that must move.
         (distributed_join, Route::Scatter, 1.0 + 3.0 + 2.0),
-        ("select * from customers where login = $1", Route::GlobalIndex, 1.0 + 1.2),
+        // postgres_fdw scatters until the application reads the lookup table, as the price assumes.
+        ("select * from customers where login = $1", Route::Scatter, 1.0 + 1.2),
         // The delete also removes an entry from the global index.
-        ("delete from customers where id = $1", Route::MultiShard, 1.0 + 2.0),
+        ("delete from customers where id = $1", Route::IndexLookup, 1.0 + 2.0),
         // There are three further copies to write.
-        ("update countries set name = $1", Route::ReferenceWrite, 1.0 + 3.0 * 2.0),
+        ("update countries set name = $1", Route::EveryCopy, 1.0 + 3.0 * 2.0),
     ];
     for (sql, route, cost) in cases {
         let advisor = pinned_shop(vec![template(sql, 100)]);
@@ -151,7 +153,7 @@ fn the_lists_of_a_composite_key_are_paired_only_within_a_predicate() {
     let hashes = |condition: &str, arguments: &[u64]| {
         let sql = alloc::format!("select * from t where {condition}");
         let shape = analyze(&input(PAIRS, vec![template(&sql, 1)])).shapes.remove(0).unwrap();
-        key_hashes(&shape, &[0, 1], &call(0, arguments))
+        key_hashes(&shape, &[0, 1], &call(0, arguments).arguments)
     };
     let paired: &[[u64; 2]] = &[[1, 2], [3, 4]];
     let multiplied: &[[u64; 2]] = &[[1, 2], [1, 4], [3, 2], [3, 4]];
@@ -289,7 +291,8 @@ fn a_mostly_null_column_of_distinct_values_gets_a_global_index() {
     table.columns[1].stats =
         Some(ColumnStats { distinct: 1000.0, null_share: 0.9, ..ColumnStats::default() });
     let only_the_key = Pin { global_indexes: None, ..pin_key("t", "a") };
-    assert_eq!(plan(&advise(input, vec![only_the_key]), 0).route, Route::GlobalIndex);
+    let advisor = advise(input, vec![only_the_key]);
+    assert_eq!(advisor.ranking.candidates[0].design.tables[0].global_indexes, ["b"]);
 }
 
 #[test]

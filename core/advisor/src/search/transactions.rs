@@ -11,18 +11,21 @@
 //! it sets one bit and is local. Transactions with equal footprints are priced together as a
 //! `Pattern`.
 //!
+//! The patterns only steer the search. The report takes its share of cross-shard transactions from
+//! the routing analysis, which is too slow to repeat for every design.
+//!
 //! The parent module defines groups, choices and states.
 
 use super::choices::Choice;
 use super::fanout::Fanout;
-use super::profile::key_hashes;
 use super::space::{GroupValue, Key, Space};
-use super::statements::{gives_column, writes_index};
+use super::statements::gives_column;
 use super::weights::{CROSS_SHARD_READ, TWO_PHASE_COMMIT};
 use crate::access::{Access, Binding, Operation, Shape};
 use crate::model::{Call, Placement};
 use alloc::collections::BTreeMap;
 use alloc::{vec, vec::Vec};
+use shardlab_routing::values::key_hashes;
 
 /// One bit for each key value of a transaction. Bits are reused if there are too many values.
 type Footprint = u128;
@@ -39,8 +42,6 @@ const MAX_COUNTED_VALUES: u32 = 10;
 /// The sampled transactions that have the same footprints.
 pub(super) struct Pattern {
     pub tables: Vec<TableFootprints>,
-    /// The number of such transactions in the sample.
-    pub count: f64,
     /// The amount that they add to the objective if they all span shards.
     pub penalty: f64,
 }
@@ -51,13 +52,6 @@ pub(super) struct TableFootprints {
     pub table: usize,
     /// The footprint under each of the table's choices.
     by_choice: Vec<Footprint>,
-}
-
-/// The running sums for one `Pattern`.
-#[derive(Default)]
-struct Totals {
-    count: f64,
-    penalty: f64,
 }
 
 /// One access of one sampled call, which together show the values that reach a table.
@@ -101,7 +95,7 @@ pub(super) fn compile(space: &Space<'_>, choices: &[Vec<Choice>]) -> Vec<Pattern
         return Vec::new();
     }
     let sampled_calls: usize = profile.sample.iter().map(|calls| calls.len()).sum();
-    let mut patterns: BTreeMap<Vec<TableFootprints>, Totals> = BTreeMap::new();
+    let mut patterns: BTreeMap<Vec<TableFootprints>, f64> = BTreeMap::new();
     for calls in &profile.sample {
         let accesses: Vec<_> =
             calls.iter().flat_map(|call| sampled_accesses(space, call)).collect();
@@ -111,16 +105,12 @@ pub(super) fn compile(space: &Space<'_>, choices: &[Vec<Choice>]) -> Vec<Pattern
         let is_read_only =
             accesses.iter().all(|sampled| sampled.access.operation == Operation::Read);
         let rate = if is_read_only { CROSS_SHARD_READ } else { TWO_PHASE_COMMIT };
-        let totals = patterns.entry(footprints(space, choices, &accesses)).or_default();
-        totals.count += 1.0;
+        let penalty = patterns.entry(footprints(space, choices, &accesses)).or_default();
         // The first call is free, because the cost of a lone statement includes its fan-out. The
         // objective is a mean per call, hence the division by all calls of the sample.
-        totals.penalty += rate * (calls.len() - 1) as f64 / sampled_calls as f64;
+        *penalty += rate * (calls.len() - 1) as f64 / sampled_calls as f64;
     }
-    patterns
-        .into_iter()
-        .map(|(tables, Totals { count, penalty })| Pattern { tables, count, penalty })
-        .collect()
+    patterns.into_iter().map(|(tables, penalty)| Pattern { tables, penalty }).collect()
 }
 
 /// The accesses of a call; none if its template was not understood.
@@ -148,7 +138,7 @@ impl SampledAccess<'_> {
             columns.iter().map(|&column| self.access.class_of(column)).collect::<Option<_>>()?;
         let is_given = !columns.is_empty()
             && classes.iter().all(|&class| self.shape.classes[class] != Binding::Free);
-        is_given.then(|| key_hashes(self.shape, &classes, self.call))
+        is_given.then(|| key_hashes(self.shape, &classes, &self.call.arguments))
     }
 }
 
@@ -166,14 +156,20 @@ impl Numbering {
     }
 
     /// The bits of the values that an access gives to a key.
-    fn given_bits(&mut self, sampled: &SampledAccess<'_>, key: &Key) -> KeyValues<Footprint> {
+    fn given_bits(
+        &mut self,
+        space: &Space<'_>,
+        sampled: &SampledAccess<'_>,
+        key: &Key,
+    ) -> KeyValues<Footprint> {
         match sampled.key_values(key) {
             KeyValues::NotGiven => KeyValues::NotGiven,
             KeyValues::NotShown => KeyValues::NotShown,
             KeyValues::Shown(hashes) => {
+                let group = colocation(space, sampled.access.table, key);
                 let mut footprint: Footprint = 0;
                 for hash in hashes {
-                    footprint |= self.bit(GroupValue { group: key.group, hash });
+                    footprint |= self.bit(GroupValue { group, hash });
                 }
                 KeyValues::Shown(footprint)
             }
@@ -191,6 +187,13 @@ impl Numbering {
     }
 }
 
+/// The group within which equal values of a table's key share a shard. If the target does not
+/// co-locate tables, each table is such a group by itself.
+fn colocation(space: &Space<'_>, table: usize, key: &Key) -> usize {
+    let colocates = space.profile.abilities().colocates_tables;
+    if colocates { key.group } else { table * space.groups.len() + key.group }
+}
+
 /// The footprints of each table that one transaction uses, ordered by table.
 fn footprints(
     space: &Space<'_>,
@@ -202,7 +205,7 @@ fn footprints(
     let mut given_by_access: Vec<Vec<KeyValues<Footprint>>> = Vec::new();
     for sampled in accesses {
         let keys = space.keys[sampled.access.table].iter();
-        given_by_access.push(keys.map(|key| numbering.given_bits(sampled, key)).collect());
+        given_by_access.push(keys.map(|key| numbering.given_bits(space, sampled, key)).collect());
     }
 
     let mut by_table: BTreeMap<usize, Vec<Footprint>> = BTreeMap::new();
@@ -212,7 +215,7 @@ fn footprints(
         for (footprint, choice) in by_choice.iter_mut().zip(&choices[table]) {
             *footprint |= match choice.key {
                 Some(key) => {
-                    let group = space.keys[table][key].group;
+                    let group = colocation(space, table, &space.keys[table][key]);
                     sharded_footprint(&mut numbering, sampled, choice, group, given_by_key[key])
                 }
                 None if choice.placement == Placement::Unsharded => FIRST_SHARD,
@@ -242,6 +245,6 @@ fn sharded_footprint(
         KeyValues::NotGiven if can_read_index => INDEX_SHARD | numbering.unknown_bit(group),
         KeyValues::NotGiven => EVERY_SHARD,
     };
-    let changes_index = choice.indexes.iter().any(|&column| writes_index(access, column));
+    let changes_index = choice.indexes.iter().any(|&column| access.writes_any(&[column]));
     if changes_index { rows | INDEX_SHARD } else { rows }
 }

@@ -15,6 +15,10 @@ pub(super) const CROSS_SHARD_READ: f64 = 0.2;
 pub(super) const INDEX_LOOKUP: f64 = 1.2;
 /// The cost of each global index that a call must update.
 pub(super) const INDEX_WRITE: f64 = 2.0;
+/// The cost of each foreign key that a write must check on another shard.
+pub(super) const CONSTRAINT_CHECK: f64 = 1.0;
+/// The charge for a statement that the target refuses, on top of the work that replaces it.
+pub(super) const REFUSAL: f64 = 2.0;
 /// The fixed cost of having a global index, so that a rare statement does not justify one.
 pub(super) const INDEX_UPKEEP: f64 = 0.005;
 /// The cost of writing each further copy of a reference table.

@@ -276,11 +276,9 @@ impl Database {
             let is_local = child.placement == parent.placement
                 && child.key.len() == parent.key.len()
                 && child.key.iter().zip(&parent.key).all(is_equated);
-            let is_kept = match scope.advisor.options.target {
-                Target::CockroachDb => true,
-                Target::Postgres | Target::Citus | Target::Vitess => is_local,
-                Target::MongoDb | Target::Cassandra | Target::DynamoDb => false,
-            };
+            let abilities = scope.advisor.options.target.abilities();
+            let is_kept = abilities.checks_constraints_across_shards
+                || (is_local && abilities.colocates_tables);
             if is_kept && parent.placement != Placement::Reference {
                 self.define(&format!(
                     "alter table {} add foreign key ({}) references {} ({}) {}",
@@ -295,7 +293,7 @@ impl Database {
     }
 
     /// Sentences for the report on how this database differs from the target.
-    pub(super) fn notes(&self, target: Target, design: &Design) -> Vec<String> {
+    pub(super) fn notes(&self, target: Target) -> Vec<String> {
         let name = target.name();
         let hash_note = match (vendor_hash(target), self.tables_with_own_hash) {
             (None, _) => format!("Shardlab's own hash placed the rows; it lacks that of {name}."),
@@ -306,14 +304,6 @@ impl Database {
             ),
         };
         let mut notes = Vec::from([hash_note]);
-        if design.tables.iter().any(|table| !table.global_indexes.is_empty()) {
-            notes.push("Global indexes are synchronous and use Shardlab's own hash.".into());
-            if !matches!(target, Target::Vitess | Target::CockroachDb) {
-                notes.push(
-                    "On this target, a query scatters until it reads the index itself.".into(),
-                );
-            }
-        }
         if self.refused_definitions > 0 {
             let count = pluralize(self.refused_definitions, "definition");
             notes.push(format!("The run left out {count} that the simulator does not support."));

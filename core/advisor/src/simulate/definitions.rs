@@ -34,7 +34,7 @@ pub(super) fn vendor_hash(target: Target) -> Option<&'static str> {
 
 /// Whether the target can enforce a unique index that lacks a part of the shard key.
 fn has_global_uniqueness(target: Target) -> bool {
-    target == Target::CockroachDb
+    target.abilities().checks_constraints_across_shards
 }
 
 /// The columns that the target requires in each unique index.

@@ -1,7 +1,9 @@
-//! Runs designs on the simulated database.
+//! Builds a small database and a workload that resemble the user's, under a design.
 //!
-//! The cost model only estimates how statements are routed. The simulation checks that estimate by
-//! loading rows into a sharded cluster and running the user's statements on it:
+//! The routes in the report come from the routing analysis and not from a run, because the
+//! simulated database has a planner of its own. A simulation adds one thing to the report: it places
+//! rows with the target's real hash function. Its rows and statements are also those that
+//! `shardlab verify` sends to real servers.
 //!
 //! - `scope` selects the tables and templates that fit the limits.
 //! - `sample` builds the rows and calls. The calls come from the log (`trace`) or are drawn by
@@ -9,7 +11,7 @@
 //!   generator, and `labels` fits the pseudonyms of a recording to enums.
 //! - `dataset` adapts the sample to a design, changing its statements with `rewrite` and `editor`.
 //! - `database` loads the result, with the DDL that `definitions` writes and `used_names` selects.
-//! - `replay`, `skew` and `latency` measure the result, and `failure` describes errors.
+//! - `skew` measures the result, and `failure` describes errors.
 //!
 //! `scenario` is separate: it writes a playground scenario of a design, without the user's data.
 //!
@@ -26,10 +28,8 @@ mod definitions;
 mod editor;
 mod failure;
 mod labels;
-mod latency;
 mod parameters;
 mod population;
-mod replay;
 mod rewrite;
 mod sample;
 mod scenario;
@@ -46,20 +46,18 @@ pub use scenario::scenario;
 
 use crate::Advisor;
 use crate::export::backfills;
-use crate::model::{Design, Measurement, Metrics, Target};
+use crate::model::{Design, Simulation};
 use alloc::{format, string::String, vec::Vec};
 use database::Database;
-use replay::Replay;
-use sample::{Limits, Sample, SamplingUnit};
+use sample::{Limits, Sample};
 use scope::{ALL_TEMPLATES, Scope};
 use shardlab_sql::Cluster;
 
 /// The session on which `Cluster::run` executes its statements.
 const SESSION: u32 = 0;
-const LIMITS: Limits =
-    Limits { tables: 200, rows: 6_000, calls: 4_000, unit: SamplingUnit::Transaction };
+const LIMITS: Limits = Limits { tables: 200, rows: 6_000, calls: 4_000 };
 
-/// The rows and statements on which `measure` tests a design.
+/// The rows and statements on which a design is tested.
 pub fn dataset(advisor: &Advisor, design: &Design) -> Result<Dataset, String> {
     check_backfills(advisor, design)?;
     Ok(Dataset::new(&mut Sample::new(advisor, LIMITS), design))
@@ -74,12 +72,12 @@ pub fn load(advisor: &Advisor, design: &Design, dataset: &Dataset) -> Result<Clu
     Ok(database.cluster)
 }
 
-/// Simulates a design. If that fails, the measurement has only a note with the reason.
+/// Places the rows of a design. If that fails, the result has only a note with the reason.
 #[must_use]
-pub fn measure(advisor: &Advisor, design: &Design) -> Measurement {
-    try_measure(advisor, design).unwrap_or_else(|error| Measurement {
+pub fn measure(advisor: &Advisor, design: &Design) -> Simulation {
+    try_measure(advisor, design).unwrap_or_else(|error| Simulation {
         notes: [format!("The design could not be simulated: {error}.")].into(),
-        ..Measurement::default()
+        ..Simulation::default()
     })
 }
 
@@ -98,41 +96,16 @@ fn check_backfills(advisor: &Advisor, design: &Design) -> Result<(), String> {
     Ok(())
 }
 
-fn try_measure(advisor: &Advisor, design: &Design) -> Result<Measurement, String> {
+fn try_measure(advisor: &Advisor, design: &Design) -> Result<Simulation, String> {
     check_backfills(advisor, design)?;
     let mut sample = Sample::new(advisor, LIMITS);
     let dataset = Dataset::new(&mut sample, design);
-    let mut database = Database::load(&sample.scope, design, &dataset)?;
-    // Only CockroachDB checks foreign keys across shards. The keys that other targets keep are
-    // local, so they would add work to the run without changing the shards of any call.
-    if advisor.options.target == Target::CockroachDb {
-        database.add_foreign_keys(&sample.scope, design);
-    }
-    let skew = skew::measure(&sample, design, &dataset, &database);
-    let replay = Replay::run(&mut database.cluster, &dataset);
+    let database = Database::load(&sample.scope, design, &dataset)?;
     let mut notes = sample.notes();
-    notes.extend(database.notes(advisor.options.target, design));
-    notes.extend(replay.failure_note(&advisor.input.workload.templates));
-    let mut p99_ms = None;
-    if replay.is_conclusive() {
-        match latency::measure(advisor, design) {
-            Ok(latency) => {
-                p99_ms = Some(latency.p99_ms);
-                notes.push(latency.conditions);
-            }
-            Err(reason) => notes.push(format!("p99 was not measured: {reason}.")),
-        }
-    }
-    Ok(Measurement {
-        metrics: Metrics {
-            data_skew: skew.data,
-            largest_tenant_share: skew.largest_tenant,
-            ..replay.metrics(advisor.input.workload.is_traced)
-        },
-        p99_ms,
+    notes.extend(database.notes(advisor.options.target));
+    Ok(Simulation {
+        data_skew: skew::of_rows(&sample.scope, design, &dataset, &database),
         rows: dataset.rows.iter().map(|rows| rows.len() as u64).sum(),
-        calls: replay.succeeded + replay.failed,
-        failed_calls: replay.failed,
         notes,
     })
 }

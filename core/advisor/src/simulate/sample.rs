@@ -26,16 +26,6 @@ pub(super) struct Limits {
     /// The row budget, excluding the rows that calls and foreign keys ask for.
     pub(super) rows: usize,
     pub(super) calls: usize,
-    pub(super) unit: SamplingUnit,
-}
-
-/// The part of a log that is either kept or dropped as a whole.
-#[derive(Clone, Copy)]
-pub(super) enum SamplingUnit {
-    /// Needed to measure the share of cross-shard transactions.
-    Transaction,
-    /// Gives a small sample more variety, if its calls commit on their own anyway.
-    Call,
 }
 
 /// A row of the population, by the positions of its table and of the row in that table.
@@ -97,17 +87,6 @@ impl<'a> Sample<'a> {
                 pluralize(count, "row")
             ),
         };
-        let calls_note = match self.transactions.len() {
-            0 => "There were no statements to replay.".into(),
-            count if self.scope.advisor.input.workload.is_traced => format!(
-                "The run replayed {} from the log. Where the log does not name a row's parent, \
-                 the rows of one transaction are assumed to share it.",
-                pluralize(count, "transaction")
-            ),
-            _ => "Statements were drawn by their call counts and given generated values, so they \
-                  cannot show load skew or cross-shard transactions."
-                .into(),
-        };
-        [rows_note, calls_note].into_iter().chain(self.scope.note()).collect()
+        [rows_note].into_iter().chain(self.scope.note()).collect()
     }
 }

@@ -2,7 +2,7 @@
 
 use super::database::{Database, UsedIds, insert_head, unsharded};
 use super::rewrite::{Rewrite, is_upsert};
-use super::sample::{Limits, Sample, SamplingUnit};
+use super::sample::{Limits, Sample};
 use super::scope::Scope;
 use super::skew::peak_to_mean;
 use crate::Advisor;
@@ -24,7 +24,7 @@ const READ_ORDER: &str = "select * from orders where id = $1";
 const READ_LINES: &str = "select * from lines where order_id = $1";
 const ADD_JOB: &str = "insert into jobs (id) values ($1)";
 const ADD_LINE: &str = "insert into lines (order_id, line_no) values ($1, $2)";
-const LIMITS: Limits = Limits { tables: 4, rows: 40, calls: 100, unit: SamplingUnit::Transaction };
+const LIMITS: Limits = Limits { tables: 4, rows: 40, calls: 100 };
 
 fn template(sql: &str, calls: u64) -> Template {
     Template { sql: sql.into(), calls, ..Template::default() }
@@ -170,7 +170,7 @@ fn notes_count_every_fallback() {
         column("shape", "no_such_type"),
         Column { default: Some(UNSUPPORTED_CALL.into()), ..column("token", "text") },
     ]);
-    let notes = database.notes(Target::Postgres, &unsharded(&database.schema)).join(" ");
+    let notes = database.notes(Target::Postgres).join(" ");
     for expected in ["text for 1 column", "left out 1 default", "1 table without defaults"] {
         assert!(notes.contains(expected), "{notes}");
     }

@@ -12,7 +12,7 @@
 //! The crate's documentation defines templates, shapes, accesses and classes.
 
 use super::rewrite::is_upsert;
-use super::sample::{Limits, RowPosition, SampledCall, SamplingUnit};
+use super::sample::{Limits, RowPosition, SampledCall};
 use super::scope::Scope;
 use crate::access::{Access, Binding, Equality, Operation, Shape};
 use crate::model::{Call, Table};
@@ -36,15 +36,11 @@ pub(super) fn draw(scope: &Scope<'_>, limits: Limits) -> Vec<Vec<SampledCall>> {
     let log = &scope.advisor.input.workload.sample;
     let in_scope = |call: &&Call| scope.templates.contains_key(&call.template);
     let total = log.iter().flatten().filter(in_scope).count() as u64;
-    let piece_length = match limits.unit {
-        SamplingUnit::Transaction => MAX_TRANSACTION_CALLS,
-        SamplingUnit::Call => 1,
-    };
     // The population's generator is stream 0 of the same fixed seed.
     let mut rng = Rng::derive(0, 1);
     let sampled = |call: &Call| SampledCall { call: call.clone(), ..SampledCall::default() };
     let mut transactions = Vec::new();
-    for piece in log.iter().flat_map(|transaction| transaction.chunks(piece_length)) {
+    for piece in log.iter().flat_map(|transaction| transaction.chunks(MAX_TRANSACTION_CALLS)) {
         // A piece, and so each call in it, is kept with the probability `limits.calls / total`.
         let is_kept = rng.below(total) < limits.calls as u64;
         if is_kept && piece.iter().any(|call| in_scope(&call)) {

@@ -40,18 +40,13 @@ async fn advise(job: AdviseJob) -> Result<(), Failure> {
     send_progress("Ranking designs".into(), 0.0);
     let mut advisor = Advisor::new(input, options.clone())?;
     let finalists = advisor.ranking.candidates.len();
-    // The design whose playground link the page has been sent.
-    let mut linked_design = None;
     // There is one more answer than there are simulations, since the first precedes them all.
     for simulated in 0..=finalists {
         let report = advisor.report();
         send(AdviseResponse::Answer(Box::new(answer(&advisor, &report, &options))));
-        // A simulation can change which design is best. The link to the playground is then rebuilt.
-        let design = &report.candidates[0].design;
-        if linked_design.as_ref() != Some(design) {
-            let scenario = simulate::scenario(&advisor, design);
+        if simulated == 0 {
+            let scenario = simulate::scenario(&advisor, &report.candidates[0].design);
             send(AdviseResponse::Scenario(scenario.map(|text| encode_link(&text))));
-            linked_design = Some(design.clone());
         }
         if simulated < finalists {
             let label = format!("Simulating design {} of {finalists}", simulated + 1);

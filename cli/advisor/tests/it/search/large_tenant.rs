@@ -81,7 +81,7 @@ fn isolation_needs_a_large_tenant_and_a_target_that_can_place_it() {
     for target in Target::ALL {
         let advisor = Advisor::new(invoicing(45), Options { target, ..Options::default() });
         let steps = advisor.unwrap().report().isolation.map_or(0, |advice| advice.steps.len());
-        assert_eq!(steps > 1, target.can_isolate_tenant(), "{target:?}");
+        assert_eq!(steps > 1, target.abilities().isolates_tenants, "{target:?}");
     }
 }
 

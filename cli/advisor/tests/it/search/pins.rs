@@ -1,8 +1,8 @@
 //! Pins, invalid options and the order after simulation.
 
 use super::{applications::SAAS, assert_advice, best, input};
-use shardlab_advisor::model::{Measurement, Options, Pin, Placement};
-use shardlab_advisor::{Advisor, search::rerank};
+use shardlab_advisor::Advisor;
+use shardlab_advisor::model::{Options, Pin, Placement};
 
 fn key(table: &str, columns: &str) -> Pin {
     let key = Some(columns.split_terminator(',').map(String::from).collect());
@@ -58,19 +58,5 @@ fn invalid_options_are_explained() {
     for (shards, growth) in [(1, 1.0), (usize::MAX, 1.0), (4, f64::NAN), (4, -1.0)] {
         let options = Options { shards, growth: Some(growth), ..Options::default() };
         assert!(Advisor::new(input(SAAS, &[]), options).is_err());
-    }
-}
-
-#[test]
-fn measurements_overrule_the_model_but_not_the_pins() {
-    for (pins, expected) in [(vec![], true), (vec![key("users", "account_id")], false)] {
-        let mut ranking = pinned(pins).unwrap().ranking;
-        for candidate in &mut ranking.candidates {
-            let mut metrics = candidate.estimated.clone();
-            metrics.shards_per_call = Some(if candidate.is_baseline { 1.0 } else { 100.0 });
-            candidate.measured = Some(Measurement { metrics, calls: 100, ..Default::default() });
-        }
-        rerank(&mut ranking);
-        assert_eq!(ranking.candidates[0].is_baseline, expected);
     }
 }

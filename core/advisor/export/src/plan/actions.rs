@@ -63,7 +63,7 @@ fn unsafe_actions(
     target: Target,
 ) -> Option<UnsafeActions> {
     let forbid_all = |reason| Some(UnsafeActions { clauses: WRITING_ACTIONS.to_vec(), reason });
-    if target == Target::CockroachDb {
+    if target.abilities().checks_constraints_across_shards {
         // CockroachDB performs actions across nodes, and maintains its own global indexes.
         return None;
     }

@@ -75,7 +75,7 @@ fn decide(
     if target == Target::Vitess && !has_matching_types(table, parent, relation) {
         return Decision::Drop("MySQL needs the same column types on both sides.");
     }
-    if target == Target::CockroachDb {
+    if target.abilities().checks_constraints_across_shards {
         return Decision::Keep;
     }
     if parent.is_sharded() {

@@ -298,7 +298,7 @@ pub(crate) fn is_relational(target: Target) -> bool {
 
 /// Whether the target distributes every table by a prefix of its primary key.
 pub(crate) fn partitions_every_table(target: Target) -> bool {
-    matches!(target, Target::Cassandra | Target::DynamoDb)
+    !target.abilities().keeps_tables_whole
 }
 
 fn contains_all(columns: &[String], wanted: &[String]) -> bool {

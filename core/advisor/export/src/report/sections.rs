@@ -1,14 +1,14 @@
 //! Turns a `Report` into sections, in reading order, for both the HTML and the plain text.
 //!
 //! The verdict and the recommended design come first, then the alternatives and the required
-//! changes, and last the limits of the input. A value that the cost model estimated is marked with
-//! ≈, to tell it from one that was measured in the simulation.
+//! changes, and last the limits of the input. The routes follow from the text of the statements. A
+//! value that also depends on the luck of hashing is an expectation, and is marked with ≈.
 
 use super::{Block, Finding, Headline, Section, confidence, diagram};
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use shardlab_advisor_model::{Candidate, Coverage, Evidence, Metrics, QueryAdvice, Report};
+use shardlab_advisor_model::{Candidate, Coverage, Evidence, Metrics, QueryAdvice, Report, Route};
 use shardlab_base::number::pluralize;
 
 const MAX_SQL_CHARS: usize = 400;
@@ -27,25 +27,31 @@ struct Metric {
     is_headline: bool,
 }
 
-/// The rows of the table that compares the designs.
-const METRICS: [Metric; 7] = [
-    Metric {
-        label: "Single-shard calls",
-        value: |metrics| metrics.single_shard_share,
-        format: percent,
-        is_headline: true,
-    },
+/// The rows of the table that compares the designs, after those of the routes.
+const METRICS: [Metric; 6] = [
     Metric {
         label: "Cross-shard transactions",
         value: |metrics| metrics.cross_shard_share,
-        format: percent,
+        format: |share| format!("≈ {}", percent(share)),
         is_headline: true,
+    },
+    Metric {
+        label: "Shards per call",
+        value: |metrics| metrics.shards_per_call,
+        format: expected_ratio,
+        is_headline: false,
     },
     Metric {
         label: "Busiest shard / mean",
         value: |metrics| metrics.load_skew,
-        format: ratio,
+        format: expected_ratio,
         is_headline: true,
+    },
+    Metric {
+        label: "Fullest shard / mean",
+        value: |metrics| metrics.data_skew,
+        format: expected_ratio,
+        is_headline: false,
     },
     Metric {
         label: "Largest tenant",
@@ -54,42 +60,16 @@ const METRICS: [Metric; 7] = [
         is_headline: true,
     },
     Metric {
-        label: "Fullest shard / mean",
-        value: |metrics| metrics.data_skew,
-        format: ratio,
-        is_headline: false,
-    },
-    Metric {
-        label: "Scattered calls",
-        value: |metrics| metrics.scatter_share,
-        format: percent,
-        is_headline: false,
-    },
-    Metric {
-        label: "Shards per call",
-        value: |metrics| metrics.shards_per_call,
-        format: ratio,
-        is_headline: false,
+        label: "Throughput / one server (model)",
+        value: |metrics| metrics.saturation_throughput,
+        format: expected_ratio,
+        is_headline: true,
     },
 ];
 
 impl Metric {
-    fn measured(&self, candidate: &Candidate) -> Option<String> {
-        (self.value)(&candidate.measured.as_ref()?.metrics).map(self.format)
-    }
-
-    fn estimated(&self, candidate: &Candidate) -> Option<String> {
-        let value = (self.value)(&candidate.estimated)?;
-        Some(format!("≈ {}", (self.format)(value)))
-    }
-
-    /// Shows whichever values are known, as in `97.0 % (≈ 96.5 %)`.
-    fn table_cell(&self, candidate: &Candidate) -> Option<String> {
-        match (self.measured(candidate), self.estimated(candidate)) {
-            (Some(measured), Some(estimated)) => Some(format!("{measured} ({estimated})")),
-            (None, Some(estimated)) => Some(format!("({estimated})")),
-            (measured, None) => measured,
-        }
+    fn text(&self, candidate: &Candidate) -> Option<String> {
+        (self.value)(&candidate.estimated).map(self.format)
     }
 }
 
@@ -110,8 +90,14 @@ fn ratio(value: f64) -> String {
     format!("{value:.2}")
 }
 
-fn p99(candidate: &Candidate) -> Option<String> {
-    Some(format!("{:.1} ms", candidate.measured.as_ref()?.p99_ms?))
+fn expected_ratio(value: f64) -> String {
+    format!("≈ {}", ratio(value))
+}
+
+/// The share of the calls that have a route; `None` if there are no statements.
+fn route_share(candidate: &Candidate, route: Route) -> Option<f64> {
+    let routes = &candidate.estimated.routes;
+    (!routes.is_empty()).then(|| routes.get(&route).copied().unwrap_or(0.0))
 }
 
 /// The sections of a report, or none if it has no design.
@@ -166,7 +152,9 @@ fn query(query: &QueryAdvice) -> Finding {
     if let Some((end, _)) = sql.char_indices().nth(MAX_SQL_CHARS) {
         sql.replace_range(end.., " …");
     }
-    let title = format!("{} of the calls", percent(query.share));
+    let share = format!("{} of the calls", percent(query.share));
+    let title =
+        query.route.map_or_else(|| share.clone(), |route| format!("{}: {share}", route.label()));
     Finding { title, sql, explanation: query.problem.clone(), remedy: query.change.clone() }
 }
 
@@ -181,16 +169,15 @@ fn inferred_relations(report: &Report) -> impl Iterator<Item = Finding> {
     })
 }
 
-/// The main metrics of a design, as measured or else as estimated.
+/// The main metrics of a design. Refused calls are among them only if there are any.
 fn headlines(candidate: &Candidate) -> Vec<Headline> {
-    let mut headlines = Vec::new();
-    for metric in METRICS.iter().filter(|metric| metric.is_headline) {
-        if let Some(value) = metric.measured(candidate).or_else(|| metric.estimated(candidate)) {
-            headlines.push(Headline { label: metric.label, value });
-        }
-    }
-    headlines.extend(p99(candidate).map(|value| Headline { label: "Simulated p99", value }));
-    headlines
+    let share = |route| route_share(candidate, route);
+    let refused = share(Route::Refused).filter(|share| *share > 0.0);
+    let routes = [("Single-shard calls", share(Route::OneShard)), ("Refused calls", refused)];
+    let routes = routes.into_iter().map(|(label, share)| (label, share.map(percent)));
+    let others = METRICS.iter().filter(|metric| metric.is_headline);
+    let all = routes.chain(others.map(|metric| (metric.label, metric.text(candidate))));
+    all.filter_map(|(label, value)| Some(Headline { label, value: value? })).collect()
 }
 
 fn design(report: &Report, best: &Candidate) -> Section {
@@ -225,52 +212,47 @@ fn comparison(report: &Report, best: &Candidate) -> Section {
         }
     };
     add_row("Design", &|candidate| Some(candidate.name.clone()));
-    for metric in &METRICS {
-        add_row(metric.label, &|candidate| metric.table_cell(candidate));
+    for route in Route::ALL {
+        let occurs = |candidate: &Candidate| candidate.estimated.routes.contains_key(&route);
+        if report.candidates.iter().any(occurs) {
+            add_row(route.label(), &|candidate| route_share(candidate, route).map(percent));
+        }
     }
-    add_row("Simulated p99", &p99);
-    add_row("Calls that failed", &|candidate| {
-        let run = candidate.measured.as_ref().filter(|run| run.calls > 0)?;
-        Some(format!("{} of {}", run.failed_calls, run.calls))
+    for metric in &METRICS {
+        add_row(metric.label, &|candidate| metric.text(candidate));
+    }
+    add_row("Fullest shard / mean (simulated)", &|candidate| {
+        candidate.simulated.as_ref()?.data_skew.map(ratio)
     });
     add_row("Model cost (lower is better)", &|candidate| Some(ratio(candidate.cost)));
-    let mut sentences = vec![model_error(report)];
-    if let Some(run) = &best.measured {
-        sentences.extend_from_slice(&run.notes);
-    }
     Section {
         title: format!("The alternatives on {}", pluralize(report.options.shards, "shard")),
         blocks: vec![
             Block::Paragraph(report.reversal.clone()),
             Block::Table(rows),
-            Block::Paragraph(sentences.join(" ")),
+            Block::Paragraph(origin_of_figures(report, best)),
         ],
     }
 }
 
-/// A sentence on the largest difference between an estimated share and the measured one.
-fn model_error(report: &Report) -> String {
-    let shares = |metrics: &Metrics| {
-        [metrics.single_shard_share, metrics.scatter_share, metrics.cross_shard_share]
-    };
-    let mut errors = Vec::new();
-    for candidate in &report.candidates {
-        let Some(run) = &candidate.measured else { continue };
-        for pair in shares(&run.metrics).into_iter().zip(shares(&candidate.estimated)) {
-            if let (Some(measured), Some(estimated)) = pair {
-                errors.push((measured - estimated).abs());
-            }
-        }
+/// A paragraph on where the figures of the comparison come from, and on what they assume.
+fn origin_of_figures(report: &Report, best: &Candidate) -> String {
+    let mut sentences: Vec<String> = Vec::new();
+    if !best.estimated.routes.is_empty() {
+        sentences.push(format!(
+            "The shares of the calls follow from their text, as {} routes it. Throughput is a \
+             model: it assumes that a call costs each of its shards as much as it costs your one \
+             server today, and that the busiest shard is the only limit.",
+            report.options.target.name()
+        ));
     }
-    match errors.into_iter().reduce(f64::max) {
-        None => "These figures are the cost model's estimates.".into(),
-        Some(error) => format!(
-            "Figures with ≈ are the cost model's estimates, and the others were measured on the \
-             simulated database. The model's shares of calls and transactions were off by at \
-             most {:.1} percentage points.",
-            error * 100.0
-        ),
+    sentences.push("Figures with ≈ are expectations, which treat hashing as random.".into());
+    if let Some(run) = best.simulated.as_ref().filter(|run| run.data_skew.is_some()) {
+        let rows = pluralize(run.rows, "sample row");
+        sentences.push(format!("The simulated figure is a model too, with {rows}."));
+        sentences.extend_from_slice(&run.notes);
     }
+    sentences.join(" ")
 }
 
 fn coverage(coverage: &Coverage) -> Section {

@@ -10,13 +10,15 @@
 //! are in `statement`, `query`, `cte`, `condition` and `expression`. The parent module defines
 //! shapes, accesses and terms.
 
-use super::catalog::Catalog;
 use super::classes::{Classes, TermId};
 use super::cte::DeclaredCte;
-use super::{Access, AccessColumn, Operation, Shape, rewrite};
+use super::{Access, AccessColumn, Operation, Shape};
+use crate::Schema;
 use alloc::{format, string::String, vec::Vec};
-use shardlab_sql::limits::MAX_TABLE_REFS;
-use shardlab_sql::parse::ast::Ident;
+use core::mem::replace;
+use shardlab_sql_syntax::ast::{Ident, Query};
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::limits::MAX_TABLE_REFS;
 
 /// Bounds the work for one statement. The parser's own limits are not enough, because expanding
 /// views multiplies both the work and the nesting.
@@ -45,11 +47,20 @@ pub(super) struct Source {
     /// Whether a USING or NATURAL join has merged the columns into a later source, from which an
     /// unqualified `*` takes them.
     pub is_merged: bool,
+    /// The query block whose FROM clause has the source; see `Access::block`.
+    pub block: usize,
+}
+
+/// A reference from the block `inner` to a column of the block `outer`.
+#[derive(Clone, Copy, PartialEq)]
+struct Correlation {
+    inner: usize,
+    outer: usize,
 }
 
 /// The names in scope and the terms found so far in one statement.
 pub(super) struct Walker<'a> {
-    pub catalog: &'a Catalog<'a>,
+    pub schema: &'a Schema,
     pub classes: Classes,
     /// The sources of each enclosing query, innermost last.
     pub scopes: Vec<Vec<Source>>,
@@ -62,33 +73,59 @@ pub(super) struct Walker<'a> {
     pub opaque_function: Option<String>,
     /// The keys of each PARTITION BY and DISTINCT ON that the current SELECT has shown so far.
     pub partitions: Vec<Vec<TermId>>,
+    /// The current values of `Access::block` and `Access::scalar_subquery`.
+    pub block: usize,
+    scalar_subquery: usize,
+    /// The last number that was given to a block or to a scalar subquery.
+    last_number: usize,
+    /// The references from a subquery to a table of an enclosing block.
+    correlations: Vec<Correlation>,
     steps: usize,
     depth: usize,
 }
 
-/// Analyzes one template. A statement that names no table but calls an unknown function is an
+/// Analyzes one statement. A statement that names no table but calls an unknown function is an
 /// error, because the function may use any table.
-pub(super) fn shape(catalog: &Catalog<'_>, sql: &str) -> Result<Shape> {
-    let parsed = rewrite::parse_template(catalog, sql)?;
+pub(crate) fn of_statement(
+    schema: &Schema,
+    statement: &Statement,
+    parameter_count: usize,
+) -> Result<Shape> {
     let mut walker = Walker {
-        catalog,
-        classes: Classes::new(parsed.parameter_count),
+        schema,
+        classes: Classes::new(parameter_count),
         scopes: Vec::new(),
         ctes: Vec::new(),
         has_unknown_columns: false,
         opaque_function: None,
         partitions: Vec::new(),
+        block: 0,
+        scalar_subquery: 0,
+        last_number: 0,
+        correlations: Vec::new(),
         steps: 0,
         depth: 0,
     };
-    walker.statement(&parsed.statement)?;
-    let shape = walker.classes.finish();
+    walker.statement(statement)?;
+    let mut shape = walker.classes.finish();
+    merge_correlated_blocks(&mut shape, walker.correlations);
     if shape.accesses.is_empty()
         && let Some(name) = walker.opaque_function
     {
         return Err(format!("the tables that function `{name}` uses are unknown"));
     }
     Ok(shape)
+}
+
+/// Gives the accesses of each correlated subquery the number of the block to which it refers.
+fn merge_correlated_blocks(shape: &mut Shape, mut correlations: Vec<Correlation>) {
+    while let Some(Correlation { inner, outer }) = correlations.pop() {
+        let of_accesses = shape.accesses.iter_mut().map(|access| &mut access.block);
+        let pending = correlations.iter_mut().flat_map(|next| [&mut next.inner, &mut next.outer]);
+        for block in of_accesses.chain(pending).filter(|block| **block == inner) {
+            *block = outer;
+        }
+    }
 }
 
 /// The term of the named column. Case is ignored, as in MySQL, unless a name matches exactly.
@@ -157,10 +194,25 @@ impl Walker<'_> {
         result
     }
 
+    /// Begins a query block, and returns the number of the previous one.
+    pub(super) fn begin_block(&mut self) -> usize {
+        self.last_number += 1;
+        replace(&mut self.block, self.last_number)
+    }
+
+    /// Walks a subquery that is used as a value. Its conditions do not filter the outer tables.
+    pub(super) fn scalar_query(&mut self, query: &Query) -> Result<Columns> {
+        self.last_number += 1;
+        let outer = replace(&mut self.scalar_subquery, self.last_number);
+        let columns = self.preserving_rows(|walker| walker.query(query));
+        self.scalar_subquery = outer;
+        columns
+    }
+
     /// Makes `columns` visible in the innermost scope, under the table name or alias `name`.
     pub(super) fn declare(&mut self, name: &str, columns: Columns) {
         if let Some(scope) = self.scopes.last_mut() {
-            scope.push(Source { name: name.into(), columns, is_merged: false });
+            scope.push(Source { name: name.into(), columns, is_merged: false, block: self.block });
         }
     }
 
@@ -169,19 +221,40 @@ impl Walker<'_> {
         self.scopes.last().map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// The term of a column name, searching from the innermost query outwards.
-    pub(super) fn resolve(&self, qualifier: Option<&Ident>, name: &str) -> Option<TermId> {
+    /// The source and the term of a column name, searching from the innermost query outwards.
+    pub(super) fn lookup(
+        &self,
+        qualifier: Option<&Ident>,
+        name: &str,
+    ) -> Option<(&Source, TermId)> {
         let sources = self.scopes.iter().rev().flatten();
         let mut matching = sources.filter(|source| source.matches(qualifier));
-        matching.find_map(|source| find_column(&source.columns, name))
+        matching.find_map(|source| Some((source, find_column(&source.columns, name)?)))
+    }
+
+    /// The term of a column that an expression uses. A column of an enclosing query makes the
+    /// current one a correlated subquery.
+    pub(super) fn resolve(&mut self, qualifier: Option<&Ident>, name: &str) -> Option<TermId> {
+        let (source, term) = self.lookup(qualifier, name)?;
+        let correlation = Correlation { inner: self.block, outer: source.block };
+        if correlation.inner != correlation.outer && !self.correlations.contains(&correlation) {
+            self.correlations.push(correlation);
+        }
+        Some(term)
     }
 
     /// Adds an access to the named table, and returns a new term for each of its columns.
     pub(super) fn access(&mut self, name: &Ident, operation: Operation) -> Result<Columns> {
-        let table = self.catalog.table(&name.text).ok_or_else(|| not_in_schema("table", name))?;
+        let table = self.schema.table(&name.text).ok_or_else(|| not_in_schema("table", name))?;
         let access = self.classes.shape.accesses.len();
-        self.classes.shape.accesses.push(Access { table, operation, ..Access::default() });
-        let definitions = self.catalog.schema.tables[table].columns.iter();
+        self.classes.shape.accesses.push(Access {
+            table,
+            operation,
+            block: self.block,
+            scalar_subquery: self.scalar_subquery,
+            ..Access::default()
+        });
+        let definitions = self.schema.tables()[table].columns.iter();
         let columns = definitions.enumerate().map(|(column, definition)| NamedTerm {
             name: definition.name.clone(),
             term: self.classes.add_column(AccessColumn { access, column }),

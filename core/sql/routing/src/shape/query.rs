@@ -1,7 +1,7 @@
 //! Walks queries, to find the tables that they read and the columns that their conditions fix.
 //!
 //! Each column of an access gets a term (see the parent module), which conditions can equate with
-//! others. The advisor later uses these equalities to tell which shards the query needs.
+//! others. The router later uses these equalities to tell which shards the query needs.
 //!
 //! Each item of FROM becomes a `Source`, which maps column names to terms, and a query returns the
 //! terms of its output columns. A subquery, a CTE or a view thus exposes the very terms of the
@@ -20,11 +20,11 @@ use super::walker::{Columns, NamedTerm, Result, Source, Walker, find_column};
 use super::{Binding, Operation};
 use alloc::{collections::BTreeSet, format, vec, vec::Vec};
 use core::mem::take;
-use shardlab_sql::parse::ast::{
+use shardlab_sql_syntax::ast::{
     Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, JsonRecords, Query, QueryTerm, Select,
     SelectItem, SetOperation, TableRef, TableRefKind, TableWithJoins,
 };
-use shardlab_sql::parse::statement::CreateView;
+use shardlab_sql_syntax::statement::CreateView;
 
 /// The name of an output column that has no alias; empty if the expression suggests none.
 fn output_name(expr: &Expr) -> &str {
@@ -62,7 +62,9 @@ impl Walker<'_> {
     }
 
     fn query_clauses(&mut self, query: &Query) -> Result<Columns> {
+        self.classes.shape.locks_rows |= !query.locks.is_empty();
         self.scoped(|walker| {
+            let outer_block = walker.begin_block();
             let outer_partitions = take(&mut walker.partitions);
             walker.declare_ctes(&query.with)?;
             let mut columns = walker.set_operand(&query.first)?;
@@ -75,6 +77,7 @@ impl Walker<'_> {
                 walker.fence(&columns, /* exempt */ &[]);
             }
             walker.partitions = outer_partitions;
+            walker.block = outer_block;
             Ok(columns)
         })
     }
@@ -101,6 +104,7 @@ impl Walker<'_> {
             if let Some(scope) = self.scopes.last_mut() {
                 scope.clear();
             }
+            self.begin_block();
             operands.push(self.set_operand(operand)?);
         }
         for (position, column) in columns.iter_mut().enumerate() {
@@ -335,9 +339,9 @@ impl Walker<'_> {
         if let Some(position) = self.ctes.iter().rposition(|cte| cte.source.matches(Some(name))) {
             return self.reference_cte(position);
         }
-        let catalog = self.catalog;
-        if catalog.table(&name.text).is_none() {
-            if let Some(view) = catalog.view(&name.text) {
+        let schema = self.schema;
+        if schema.table(&name.text).is_none() {
+            if let Some(view) = schema.view(&name.text) {
                 return self.expand_view(view);
             }
             // MySQL's `FROM dual` stands for no table.

@@ -16,14 +16,14 @@ use super::Binding;
 use super::classes::TermId;
 use super::rewrite::parameter_position;
 use super::walker::{Result, Walker};
-use crate::model::Kind;
+use crate::ColumnKind;
 use alloc::{vec, vec::Vec};
-use shardlab_sql::Value;
-use shardlab_sql::operator::BinaryOp;
-use shardlab_sql::parse::ast::{
+use shardlab_sql_syntax::ast::{
     ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query, Subscript, WindowSpec,
 };
-use shardlab_sql::value::Type;
+use shardlab_sql_value::Type;
+use shardlab_sql_value::Value;
+use shardlab_sql_value::operator::BinaryOp;
 
 /// Functions that return one of their arguments, or a variant of it. In `email = lower($1)`, the
 /// parameter is therefore still an e-mail address.
@@ -160,12 +160,12 @@ impl Walker<'_> {
         let term = self.term(operand)?;
         let rounds = matches!(
             (self.column_kind(term), target),
-            (Some(Kind::Timestamp), Some(Type::Date | Type::Time))
+            (Some(ColumnKind::Timestamp), Some(Type::Date | Type::Time))
                 | (
-                    Some(Kind::Numeric | Kind::Float),
+                    Some(ColumnKind::Fractional),
                     Some(Type::SmallInt | Type::Integer | Type::BigInt)
                 )
-                | (Some(Kind::Integer), Some(Type::Boolean))
+                | (Some(ColumnKind::Integer), Some(Type::Boolean))
         );
         Ok(if rounds { self.classes.add(Binding::Free) } else { term })
     }
@@ -179,9 +179,9 @@ impl Walker<'_> {
         self.visit(window.order_by.iter().map(|key| &key.expr))
     }
 
-    /// The term of a scalar subquery's result. Its conditions do not filter the outer tables.
+    /// The term of a scalar subquery's result.
     fn subquery(&mut self, query: &Query) -> Result<TermId> {
-        let columns = self.preserving_rows(|walker| walker.query(query))?;
+        let columns = self.scalar_query(query)?;
         Ok(match columns.first() {
             Some(column) => column.term,
             None => self.classes.add(Binding::Free),
@@ -228,12 +228,12 @@ impl Walker<'_> {
 
     /// Whether the term is a column of a numeric type.
     fn is_number(&self, term: TermId) -> bool {
-        matches!(self.column_kind(term), Some(Kind::Integer | Kind::Numeric | Kind::Float))
+        matches!(self.column_kind(term), Some(ColumnKind::Integer | ColumnKind::Fractional))
     }
 
-    fn column_kind(&self, term: TermId) -> Option<Kind> {
+    fn column_kind(&self, term: TermId) -> Option<ColumnKind> {
         let origin = self.classes.origin(term)?;
-        Some(self.catalog.schema.tables[origin.table].columns[origin.column].kind)
+        Some(self.schema.tables()[origin.table].columns[origin.column].kind)
     }
 
     /// A term for the result of an operation: constant if each operand has one value, or else free.

@@ -18,10 +18,10 @@ use super::classes::{Classes, EqualTerms, TermId};
 use super::expression::as_composite;
 use super::walker::{Result, Walker, column_terms, not_in_schema};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
-use shardlab_sql::operator::{BinaryOp, Comparison};
-use shardlab_sql::parse::ast::{
+use shardlab_sql_syntax::ast::{
     ChainLink, CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query, ROW_ID_QUALIFIER,
 };
+use shardlab_sql_value::operator::{BinaryOp, Comparison};
 
 /// Names that a condition may use although the schema has no such column.
 const SYSTEM_COLUMNS: [&str; 6] = ["ctid", "oid", "tableoid", "user", "xmax", "xmin"];
@@ -83,6 +83,11 @@ impl Walker<'_> {
                 let _output_columns = walker.query(query)?;
                 Ok(Vec::new())
             }
+            // Planners turn NOT EXISTS into a join, into which the outer values pass.
+            ExprKind::Not(operand) if let ExprKind::Exists(query) = &operand.kind => {
+                let _output_columns = walker.preserving_rows(|walker| walker.query(query))?;
+                Ok(Vec::new())
+            }
             _ => walker.other_condition(condition),
         });
         self.classes.end_predicate(first_term);
@@ -117,7 +122,7 @@ impl Walker<'_> {
                 self.terms(fields)
             }
             ExprKind::Subquery(query) => {
-                let columns = self.preserving_rows(|walker| walker.query(query))?;
+                let columns = self.scalar_query(query)?;
                 Ok(column_terms(&columns))
             }
             _ => {
@@ -143,7 +148,7 @@ impl Walker<'_> {
     fn is_missing(&self, qualifier: Option<&Ident>, name: &Ident) -> bool {
         let may_exist_unlisted =
             self.has_unknown_columns || SYSTEM_COLUMNS.contains(&name.text.as_str());
-        !may_exist_unlisted && self.resolve(qualifier, &name.text).is_none()
+        !may_exist_unlisted && self.lookup(qualifier, &name.text).is_none()
     }
 
     /// Like `operand_fields`, but a quoted name that is no column is taken for one of MySQL's
@@ -174,7 +179,7 @@ impl Walker<'_> {
         if let ExprKind::Column { table, name } = &left.kind
             && name.text == "rowid"
             && (table.as_ref().is_some_and(|table| table.text == ROW_ID_QUALIFIER)
-                || self.resolve(None, "rowid").is_none())
+                || self.lookup(None, "rowid").is_none())
         {
             return Ok(Vec::new());
         }
@@ -195,6 +200,10 @@ impl Walker<'_> {
             // A row comparison bounds only its first field. The column may be on either side.
             for &term in fields.first().into_iter().chain(limits.first()) {
                 self.classes.mark(term, |access| &mut access.ranges);
+            }
+            if let (Some(&field), Some(&limit)) = (fields.first(), limits.first()) {
+                self.classes.bound(field, limit);
+                self.classes.bound(limit, field);
             }
         }
         Ok(Vec::new())

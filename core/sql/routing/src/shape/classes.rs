@@ -17,7 +17,7 @@
 //!
 //! The crate root defines *access* and *class*, and the parent module defines *term*.
 
-use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, Shape};
+use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, JoinFilter, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::mem::take;
 
@@ -40,6 +40,8 @@ pub(super) struct Term {
     first_access: Option<usize>,
     /// Whether the term took part in a merge. Only such columns appear in `Access::equalities`.
     is_equated: bool,
+    /// Whether a condition compares the term with values directly; see `Access::stated`.
+    is_stated: bool,
     /// Whether the term has left a subquery that no filter can enter, such as one with a LIMIT.
     pub is_fenced: bool,
     /// See `Shape::predicates`.
@@ -248,6 +250,16 @@ impl Classes {
         }
     }
 
+    /// Records that `limit` is an upper or lower bound of `term`, if the bound is a value and the
+    /// current condition may filter the term's access.
+    pub(super) fn bound(&mut self, term: TermId, limit: TermId) {
+        let Term { column, is_fenced, .. } = self.terms[term];
+        let is_filtered = column.is_some_and(|column| column.access >= self.first_filtered);
+        if is_filtered && !is_fenced && self.terms[limit].binding.is_one_value() {
+            self.mark(term, |access| &mut access.bounded);
+        }
+    }
+
     /// Merges the recorded equalities and returns the finished shape.
     pub(super) fn finish(mut self) -> Shape {
         // Outer conditions go first, so that the values they fix can pass into the outer joins and
@@ -300,6 +312,11 @@ impl Classes {
         if let (Some(left), Some(right)) = (self.terms[left].column, self.terms[right].column) {
             self.shape.joins.push(EquiJoin { left, right });
         }
+        for (source, target) in [(left, right), (right, left)] {
+            if !fenced.contains(&target) {
+                self.record_filter(source, target, first_filtered);
+            }
+        }
         let mut roots = [self.root(left), self.root(right)];
         // A class is protected if it has a column of an access that this condition cannot filter.
         let is_protected =
@@ -328,6 +345,22 @@ impl Classes {
         self.terms[weak_root].parent = Some(strong_root);
         self.terms[left].is_equated = true;
         self.terms[right].is_equated = true;
+    }
+
+    /// Records how the equality with `source` restricts `target`: by a join or by stated values.
+    fn record_filter(&mut self, source: TermId, target: TermId, first_filtered: usize) {
+        let source = &self.terms[source];
+        let is_value =
+            source.column.is_none() && (source.binding != Binding::Free || source.is_stated);
+        let source_column = source.column;
+        let target = &mut self.terms[target];
+        if target.column.is_some_and(|column| column.access < first_filtered) {
+            return;
+        }
+        target.is_stated |= is_value;
+        if let (Some(source), Some(target)) = (source_column, target.column) {
+            self.shape.join_filters.push(JoinFilter { source, target });
+        }
     }
 
     /// Applies a condition on the output of a set operation to each operand.
@@ -368,6 +401,9 @@ impl Classes {
                 self.shape.classes.len() - 1
             });
             self.shape.accesses[access].equalities.push(Equality { column, class });
+            if self.terms[term].is_stated {
+                self.shape.accesses[access].stated.push(column);
+            }
         }
     }
 }

@@ -15,8 +15,8 @@ use super::classes::{EqualTerms, TermId};
 use super::walker::{Columns, NamedTerm, Result, Walker, column_terms, find_column, not_in_schema};
 use super::{Binding, Operation};
 use alloc::vec::Vec;
-use shardlab_sql::parse::ast::{Expr, ExprKind, Ident};
-use shardlab_sql::parse::statement::{
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, QueryTerm};
+use shardlab_sql_syntax::statement::{
     Assignment, ConflictTarget, Delete, DoUpdate, Insert, OnConflictClause, Statement, Update,
 };
 
@@ -45,12 +45,28 @@ fn restates_column(expr: &Expr, column: &Ident) -> bool {
     }
 }
 
+/// Whether an INSERT may have more than one row. A SELECT without FROM has exactly one.
+fn has_several_rows(insert: &Insert) -> bool {
+    let Some(query) = &insert.rows else { return insert.csv.is_some() };
+    let is_one_row = match &query.first {
+        QueryTerm::Values(rows, _) => rows.len() == 1,
+        QueryTerm::Select(select) => select.from.is_empty(),
+        QueryTerm::Query(_) => false,
+    };
+    !is_one_row || !query.set_operations.is_empty()
+}
+
 impl Walker<'_> {
     /// Walks a query or a write, and returns its output columns.
     pub(super) fn statement(&mut self, statement: &Statement) -> Result<Columns> {
         match statement {
             Statement::Query(query) => self.query(query),
-            _ => self.scoped(|walker| walker.write(statement)),
+            _ => self.scoped(|walker| {
+                let outer_block = walker.begin_block();
+                let columns = walker.write(statement);
+                walker.block = outer_block;
+                columns
+            }),
         }
     }
 
@@ -85,6 +101,10 @@ impl Walker<'_> {
 
     fn insert(&mut self, insert: &Insert) -> Result<Columns> {
         let columns = self.access(&insert.table, Operation::Insert)?;
+        if let Some(access) = self.classes.shape.accesses.last_mut() {
+            access.inserts_several_rows = has_several_rows(insert);
+            access.is_upsert = insert.on_conflict.is_some();
+        }
         let values = match &insert.rows {
             Some(query) => self.query(query)?,
             None => Vec::new(),
@@ -101,7 +121,10 @@ impl Walker<'_> {
             let value = match position.and_then(|position| values.get(position)) {
                 Some(given) => given.term,
                 // The column gets its default, which counts as a constant.
-                None => self.classes.add(Binding::Constant),
+                None => {
+                    self.classes.mark(column.term, |access| &mut access.defaulted);
+                    self.classes.add(Binding::Constant)
+                }
             };
             self.classes.equate(EqualTerms { left: column.term, right: value });
             new_row.push(NamedTerm { name: column.name.clone(), term: value });
@@ -150,7 +173,7 @@ impl Walker<'_> {
     /// a conflict on `id`.
     fn is_conflict_column(&self, target: &ConflictTarget, term: TermId) -> bool {
         let Some(origin) = self.classes.origin(term) else { return false };
-        let table = &self.catalog.schema.tables[origin.table];
+        let table = &self.schema.tables()[origin.table];
         let column = &table.columns[origin.column].name;
         match target {
             ConflictTarget::Keys(keys) => keys.iter().any(
@@ -159,14 +182,10 @@ impl Walker<'_> {
             ConflictTarget::Constraint(name) => table
                 .indexes
                 .iter()
-                .any(|index| index.name == name.text && index.columns.contains(column)),
+                .any(|index| index.name == name.text && index.columns.contains(&origin.column)),
             ConflictTarget::AnyUniqueKey(_) => {
-                let mut keys = table
-                    .indexes
-                    .iter()
-                    .filter(|index| index.is_unique || index.is_primary)
-                    .peekable();
-                keys.peek().is_some() && keys.all(|key| key.columns.contains(column))
+                let mut keys = table.indexes.iter().filter(|index| index.is_unique).peekable();
+                keys.peek().is_some() && keys.all(|key| key.columns.contains(&origin.column))
             }
         }
     }

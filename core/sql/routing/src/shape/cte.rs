@@ -12,7 +12,7 @@ use super::query::renamed;
 use super::walker::{Columns, Result, Source, Walker};
 use alloc::vec::Vec;
 use core::mem::replace;
-use shardlab_sql::parse::ast::{Cte, CteBody};
+use shardlab_sql_syntax::ast::{Cte, CteBody};
 
 /// A CTE that is in scope.
 pub(super) struct DeclaredCte {
@@ -81,7 +81,8 @@ impl Walker<'_> {
     }
 
     fn declare_cte(&mut self, cte: &Cte, columns: Columns, expansion: Option<Expansion>) {
-        let source = Source { name: cte.name.text.clone(), columns, is_merged: false };
+        let source =
+            Source { name: cte.name.text.clone(), columns, is_merged: false, block: self.block };
         self.ctes.push(DeclaredCte { source, expansion, is_referenced: false });
     }
 

@@ -8,10 +8,12 @@
 //! `$n` becomes the string `'$n'`, because a template also has parameters where the grammar
 //! requires a literal, as in `INTERVAL $1`.
 
-use super::catalog::{Catalog, DEFAULT_SCHEMA_PREFIX};
+use crate::schema::{DEFAULT_SCHEMA_PREFIX, Schema};
 use alloc::{format, string::String, vec::Vec};
-use shardlab_sql::Dialect;
-use shardlab_sql::parse::{ParsedStatement, lexemes, parse, statement::Statement};
+use shardlab_sql_syntax::{
+    ParsedStatement, lexemes, parse, quote_identifier, statement::Statement,
+};
+use shardlab_sql_value::Dialect;
 
 /// Keywords, mostly MySQL's hints, that can be dropped wherever they occur.
 const MODIFIERS: [&str; 7] = [
@@ -40,7 +42,7 @@ const INTERVAL_UNITS: [&str; 9] =
     ["microsecond", "second", "minute", "hour", "day", "week", "month", "quarter", "year"];
 
 /// A template's syntax tree, in which each parameter is a string such as `'$1'`.
-pub(super) struct ParsedTemplate {
+pub(crate) struct ParsedTemplate {
     pub statement: Statement,
     /// The highest `n` of any `$n` in the template.
     pub parameter_count: usize,
@@ -84,11 +86,11 @@ pub(super) fn parameter_position(text: &str) -> Option<usize> {
 }
 
 /// Rewrites and parses a template. The error is a message for the user.
-pub(super) fn parse_template(catalog: &Catalog<'_>, sql: &str) -> Result<ParsedTemplate, String> {
+pub(crate) fn parse_template(schema: &Schema, sql: &str) -> Result<ParsedTemplate, String> {
     let tokens = lexemes(sql, Dialect::Postgres).map_err(|error| error.message.clone())?;
     let last_parameter = tokens.iter().filter_map(|token| parameter_position(token)).max();
     let parameter_count = last_parameter.map_or(0, |position| position + 1);
-    let text = rewrite(catalog, &tokens);
+    let text = rewrite(schema, &tokens);
     // The second attempt is for MySQL's JOIN without ON, which SQLite's grammar also has. If both
     // fail, PostgreSQL's error is the one to report.
     let statements = parse(&text, Dialect::Postgres)
@@ -99,7 +101,7 @@ pub(super) fn parse_template(catalog: &Catalog<'_>, sql: &str) -> Result<ParsedT
 }
 
 /// Applies the first matching edit at each position, and joins the resulting tokens.
-fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
+fn rewrite(schema: &Schema, tokens: &[&str]) -> String {
     let lowercase: Vec<String> = tokens.iter().map(|token| token.to_lowercase()).collect();
     let words: Vec<&str> = lowercase.iter().map(String::as_str).collect();
     let cte_names = possible_cte_names(&words);
@@ -111,7 +113,7 @@ fn rewrite(catalog: &Catalog<'_>, tokens: &[&str]) -> String {
     while position < tokens.len() {
         let (before, rest) = words.split_at(position);
         let previous = before.last().copied().unwrap_or_default();
-        let edit = unqualify(catalog, clause, previous, rest, &cte_names)
+        let edit = unqualify(schema, clause, previous, rest, &cte_names)
             .or_else(|| simplify(previous, rest))
             .unwrap_or_else(|| Edit::replace(1, tokens[position]));
         match rest[0] {
@@ -148,7 +150,7 @@ fn possible_cte_names<'w>(words: &[&'w str]) -> Vec<&'w str> {
 /// column, function or type is dropped, and so is the table of an assigned column. `previous` is
 /// the token before.
 fn unqualify(
-    catalog: &Catalog<'_>,
+    schema: &Schema,
     clause: Clause,
     previous: &str,
     words: &[&str],
@@ -159,18 +161,18 @@ fn unqualify(
     let is_table = matches!(previous, "join" | "into" | "update" | "only" | "view" | "using")
         || (clause == Clause::From && matches!(previous, "from" | ","));
 
-    // The catalog may know a table outside `public` by its full name. The three tokens then become
+    // The schema may know a table outside `public` by its full name. The three tokens then become
     // that one name.
     let full_name = format!("{qualifier}.{name}");
-    if is_table && qualifier != "public" && catalog.table(&full_name).is_some() {
-        return Some(Edit { length: 3, text: shardlab_sql::quote_identifier(&full_name) });
+    if is_table && qualifier != "public" && schema.table(&full_name).is_some() {
+        return Some(Edit { length: 3, text: quote_identifier(&full_name) });
     }
 
     // A qualified name never denotes a CTE, so it must stay distinct from a CTE's name. The target
     // of CREATE VIEW, INSERT or UPDATE cannot be mistaken for one.
     let is_target = matches!(previous, "view" | "into" | "update");
     if is_table && !is_target && cte_names.contains(&name) && !matches!(rest, ["(" | ".", ..]) {
-        let text = shardlab_sql::quote_identifier(&format!("{DEFAULT_SCHEMA_PREFIX}{name}"));
+        let text = quote_identifier(&format!("{DEFAULT_SCHEMA_PREFIX}{name}"));
         return Some(Edit { length: 3, text });
     }
 
@@ -206,7 +208,7 @@ fn simplify(previous: &str, words: &[&str]) -> Option<Edit> {
         }
         // MySQL's `GROUP_CONCAT(a SEPARATOR ',')` loses its separator.
         (_, ["separator", value, ..]) if is_value(value) => Edit::remove(2),
-        // `OPERATOR(pg_catalog.=)` becomes `=`.
+        // `OPERATOR(pg_schema.=)` becomes `=`.
         (_, ["operator", "(", _, ".", symbol, ")", ..]) => Edit::replace(6, symbol),
         // Collations, the names of arguments and modifiers of a keyword are dropped.
         (_, ["collate", _, ".", _, ..]) => Edit::remove(4),

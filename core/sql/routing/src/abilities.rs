@@ -1,0 +1,225 @@
+//! The abilities of each target, as far as they decide a statement's route or limit a design.
+//!
+//! This file is the only description of them. The routing analysis, the advisor's search and its
+//! export all read it, so that none promises what the product lacks. Each constant describes the
+//! product with its default settings, set up as the advisor exports it.
+//!
+//! `shardlab verify` checks the descriptions of postgres_fdw and MongoDB on real servers. The
+//! others follow the products' manuals.
+
+/// The things that one database product can do with sharded tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the abilities are independent of each other")]
+pub struct Abilities {
+    /// The product's name within a sentence.
+    pub name: &'static str,
+    /// Whether rows of different tables with equal keys are kept on one shard.
+    pub colocates_tables: bool,
+    /// Whether a table can be copied to every shard.
+    pub copies_tables: bool,
+    /// Whether a table can be kept whole on one shard.
+    pub keeps_tables_whole: bool,
+    /// Whether all columns of a key take part in choosing the shard.
+    pub has_composite_keys: bool,
+    /// Whether the rows of one key value can be assigned to a server of their own.
+    pub isolates_tenants: bool,
+    pub joins: Joins,
+    pub global_indexes: GlobalIndexes,
+    pub key_updates: KeyUpdates,
+    /// Whether unique and foreign keys are enforced even if their rows are on different shards.
+    /// Otherwise, the export widens such a constraint by the shard key or drops it.
+    pub checks_constraints_across_shards: bool,
+    /// Whether an UPDATE or a DELETE may omit the shard key.
+    pub scatters_writes: bool,
+    /// Whether FOR UPDATE and FOR SHARE work on several shards at once.
+    pub locks_across_shards: bool,
+    /// Whether an INSERT may name a conflict target, other than on a reference table.
+    pub has_upserts: bool,
+}
+
+/// The way in which a target joins rows that may be on different shards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Joins {
+    /// Each table is read by its own filters, and the coordinator joins the results. The planner
+    /// carries a single value across a join, but not a list, and nothing into a scalar subquery.
+    OnCoordinator,
+    /// Only co-located tables can be joined, and only on their shard keys.
+    ColocatedOnly,
+    /// The rows of one table supply the keys with which the next one is looked up.
+    ByLookup,
+    /// There are no joins in SQL. The application performs the lookups, with one request for each
+    /// table.
+    InApplication,
+}
+
+/// The way in which a target finds rows by a column other than the shard key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GlobalIndexes {
+    /// A global index is an ordinary table, which the application must read before the rows. A
+    /// statement that has not been changed to do so still scatters.
+    LookupTables,
+    /// The target consults the design's global indexes by itself.
+    Declared,
+    /// Every index is global, whether or not the design lists it.
+    All,
+}
+
+/// The response of a target to an UPDATE that assigns the shard key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum KeyUpdates {
+    /// The row moves to its new shard.
+    Move,
+    /// The statement fails when a row would have to move. Many ORMs assign every column of a row,
+    /// which is harmless while the key keeps its value.
+    FailIfMoved,
+    /// The statement is accepted only if it also filters by the key, with the same value.
+    OnlyRestated,
+    /// The statement is always refused.
+    Refused,
+}
+
+impl Abilities {
+    /// Shardlab's own SQL engine.
+    pub const SHARDLAB: Self = Self {
+        name: "Shardlab",
+        colocates_tables: true,
+        copies_tables: true,
+        keeps_tables_whole: true,
+        has_composite_keys: true,
+        isolates_tenants: true,
+        joins: Joins::ByLookup,
+        global_indexes: GlobalIndexes::Declared,
+        key_updates: KeyUpdates::Move,
+        checks_constraints_across_shards: true,
+        scatters_writes: true,
+        locks_across_shards: true,
+        has_upserts: true,
+    };
+
+    /// PostgreSQL with hash partitions on other servers.
+    pub const POSTGRES_FDW: Self = Self {
+        name: "postgres_fdw",
+        colocates_tables: true,
+        copies_tables: true,
+        keeps_tables_whole: true,
+        has_composite_keys: true,
+        isolates_tenants: true,
+        joins: Joins::OnCoordinator,
+        global_indexes: GlobalIndexes::LookupTables,
+        key_updates: KeyUpdates::FailIfMoved,
+        checks_constraints_across_shards: false,
+        scatters_writes: true,
+        locks_across_shards: true,
+        has_upserts: false,
+    };
+
+    /// Citus, with `citus.enable_repartition_joins` off.
+    pub const CITUS: Self = Self {
+        name: "Citus",
+        colocates_tables: true,
+        copies_tables: true,
+        keeps_tables_whole: true,
+        has_composite_keys: false,
+        isolates_tenants: true,
+        joins: Joins::ColocatedOnly,
+        global_indexes: GlobalIndexes::LookupTables,
+        key_updates: KeyUpdates::OnlyRestated,
+        checks_constraints_across_shards: false,
+        scatters_writes: true,
+        locks_across_shards: false,
+        has_upserts: true,
+    };
+
+    /// Vitess, whose global indexes are lookup vindexes.
+    pub const VITESS: Self = Self {
+        name: "Vitess",
+        colocates_tables: true,
+        copies_tables: true,
+        keeps_tables_whole: true,
+        has_composite_keys: false,
+        isolates_tenants: true,
+        joins: Joins::ByLookup,
+        global_indexes: GlobalIndexes::Declared,
+        key_updates: KeyUpdates::Refused,
+        checks_constraints_across_shards: false,
+        scatters_writes: true,
+        locks_across_shards: true,
+        has_upserts: true,
+    };
+
+    /// CockroachDB, which places the ranges of each table and index independently. A reference
+    /// table is a GLOBAL table, which any of its replicas can serve.
+    pub const COCKROACHDB: Self = Self {
+        name: "CockroachDB",
+        colocates_tables: false,
+        copies_tables: true,
+        keeps_tables_whole: true,
+        has_composite_keys: true,
+        isolates_tenants: true,
+        joins: Joins::ByLookup,
+        global_indexes: GlobalIndexes::All,
+        key_updates: KeyUpdates::Move,
+        checks_constraints_across_shards: true,
+        scatters_writes: true,
+        locks_across_shards: true,
+        has_upserts: true,
+    };
+
+    /// MongoDB, which balances each collection independently.
+    pub const MONGODB: Self = Self {
+        name: "MongoDB",
+        colocates_tables: false,
+        copies_tables: false,
+        keeps_tables_whole: true,
+        has_composite_keys: false,
+        isolates_tenants: true,
+        joins: Joins::InApplication,
+        global_indexes: GlobalIndexes::LookupTables,
+        key_updates: KeyUpdates::Move,
+        checks_constraints_across_shards: false,
+        scatters_writes: true,
+        locks_across_shards: true,
+        has_upserts: true,
+    };
+
+    /// Cassandra. Equal keys in one keyspace have the same replicas, but no request can use that:
+    /// a query and a conditional batch are both limited to one table.
+    pub const CASSANDRA: Self = Self {
+        name: "Cassandra",
+        colocates_tables: false,
+        copies_tables: false,
+        keeps_tables_whole: false,
+        has_composite_keys: true,
+        isolates_tenants: false,
+        joins: Joins::InApplication,
+        global_indexes: GlobalIndexes::LookupTables,
+        key_updates: KeyUpdates::Refused,
+        checks_constraints_across_shards: false,
+        scatters_writes: false,
+        locks_across_shards: true,
+        has_upserts: true,
+    };
+
+    /// DynamoDB, with one DynamoDB table for each table of the schema.
+    pub const DYNAMODB: Self = Self {
+        name: "DynamoDB",
+        colocates_tables: false,
+        copies_tables: false,
+        keeps_tables_whole: false,
+        has_composite_keys: true,
+        isolates_tenants: false,
+        joins: Joins::InApplication,
+        global_indexes: GlobalIndexes::Declared,
+        key_updates: KeyUpdates::Refused,
+        checks_constraints_across_shards: false,
+        scatters_writes: false,
+        locks_across_shards: true,
+        has_upserts: true,
+    };
+
+    /// Whether the rows of one table can supply the keys of another.
+    #[must_use]
+    pub fn has_lookup_joins(&self) -> bool {
+        matches!(self.joins, Joins::ByLookup | Joins::InApplication)
+    }
+}

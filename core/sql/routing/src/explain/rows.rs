@@ -1,0 +1,239 @@
+//! The findings on how a statement finds its rows, and how it combines those of several tables.
+
+use super::{Explainer, Finding};
+use crate::shape::{Access, Binding, Operation};
+use crate::{Keys, Reach, Route};
+use alloc::{format, string::String, vec::Vec};
+
+impl Explainer<'_> {
+    pub(super) fn row_findings(&self) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        // Tables that share a site need only one filter, so one of them is reported.
+        let mut reported_sites = Vec::new();
+        for (access, step) in self.shape.accesses.iter().zip(&self.plan.steps) {
+            if !reported_sites.contains(&(step.site, step.reach))
+                && let Some(finding) = self.reach_finding(access, step.reach)
+            {
+                reported_sites.push((step.site, step.reach));
+                findings.push(finding);
+            }
+        }
+        let has_lookup_join =
+            self.plan.steps.iter().any(|step| matches!(step.reach, Reach::Join { .. }));
+        if self.plan.refusals.is_empty() && !has_lookup_join {
+            findings.extend(self.separate_sites());
+        }
+        findings
+    }
+
+    fn reach_finding(&self, access: &Access, reach: Reach) -> Option<Finding> {
+        let (table, key) = (self.name(access), self.key(access));
+        let filter = self.key_filter(access);
+        let (problem, change) = match reach {
+            Reach::AnyShard | Reach::FirstShard | Reach::Key(Keys::One) | Reach::Colocated => {
+                return None;
+            }
+            Reach::Key(Keys::Several) | Reach::Computed
+                if access.operation == Operation::Insert =>
+            {
+                (
+                    format!("The new rows of {table} can have different values of {key}."),
+                    format!(
+                        "Insert the rows of one {key} at a time, unless they already share it."
+                    ),
+                )
+            }
+            Reach::Key(Keys::Several) | Reach::Computed => (
+                format!("The listed values of {table}.{key} can be on different shards."),
+                list_remedy(access).into(),
+            ),
+            Reach::Range => (
+                format!("A range of {table}.{key} can span several shards."),
+                "Keep the range narrow.".into(),
+            ),
+            Reach::Index { column, .. } => (
+                format!(
+                    "Finding {table} by {} takes a read of the global index.",
+                    self.column(access, column)
+                ),
+                format!("Add {filter} where it is known."),
+            ),
+            Reach::Join { source, .. } => {
+                let source = &self.shape.accesses[source];
+                let problem = format!(
+                    "The rows of {table} are looked up by the {key} that {} supplies, and can be \
+                     on other shards.",
+                    self.name(source)
+                );
+                (problem, self.join_remedy(source, access))
+            }
+            Reach::EveryShard { lookup_column } => self.scatter(access, lookup_column),
+        };
+        Some(Finding { route: reach.route(), problem, change })
+    }
+
+    /// The problem and the remedy of an access that goes to every shard.
+    fn scatter(&self, access: &Access, lookup_column: Option<usize>) -> (String, String) {
+        let (key, filter) = (self.key(access), self.key_filter(access));
+        let target = self.router.abilities.name;
+        let problem =
+            format!("Without a value for {}, it goes to every shard.", self.qualified_key(access));
+        let key_columns = self.key_columns(access);
+        let is_implied =
+            !key_columns.is_empty() && key_columns.iter().all(|&column| self.gives(access, column));
+        if is_implied {
+            let problem = format!(
+                "The values of {} follow from a join or a subquery, but {target} does not infer \
+                 them, and asks every shard.",
+                self.qualified_key(access)
+            );
+            (problem, format!("Repeat the condition on {key} for {}.", self.name(access)))
+        } else if let Some(column) = lookup_column {
+            let column = self.column(access, column);
+            (
+                format!(
+                    "{problem} The global index on {column} is a table that {target} does not consult by itself."
+                ),
+                format!("Look up {key} in the index first, then add {filter}."),
+            )
+        } else {
+            (problem, self.scatter_remedy(access))
+        }
+    }
+
+    fn gives(&self, access: &Access, column: usize) -> bool {
+        *self.shape.binding(access, column) != Binding::Free
+    }
+
+    /// The most specific change that would keep an access from going to every shard.
+    fn scatter_remedy(&self, access: &Access) -> String {
+        let table = self.router.table(access);
+        let (key, filter) = (self.key(access), self.key_filter(access));
+        let includes_key = |columns: &[usize]| {
+            columns.iter().any(|column| self.key_columns(access).contains(column))
+        };
+        // Sorting by name keeps the advice from depending on the order of the definitions.
+        let mut given: Vec<usize> =
+            (0..table.columns.len()).filter(|&column| self.gives(access, column)).collect();
+        given.sort_by_key(|&column| &table.columns[column].name);
+        let is_write = self.shape.accesses.iter().any(|other| other.operation != Operation::Read);
+        let gives_any_value = self.shape.classes.iter().any(|binding| *binding != Binding::Free);
+
+        if includes_key(&access.optional) {
+            format!("Only some branches of the OR give {key}; run those as a separate statement.")
+        } else if includes_key(&access.ranges) {
+            format!("Hashing scatters a range of {key}; list its values with IN if they are few.")
+        } else if let Some(columns) = table.unique_key(|column| given.contains(&column)) {
+            format!("Pass {key} along with {}, and add {filter}.", self.columns(access, columns))
+        } else if self.is_key_joined_to_filtered_table(access) {
+            format!(
+                "Read the other table first, then add {filter} with the values that it returns."
+            )
+        } else if is_write {
+            format!("Add {filter} and run it once for each value, so that it commits on one shard.")
+        } else if !given.is_empty() {
+            let filtered = self.columns(access, &given);
+            format!("Add {filter} if it is known; otherwise keep a lookup table by {filtered}.")
+        } else if gives_any_value {
+            format!("Add {filter} if the caller needs only one value; otherwise cache the result.")
+        } else {
+            format!("Add {filter}, or run it on an analytics copy if it must cover all rows.")
+        }
+    }
+
+    /// Whether the application could perform the lookup join that the target lacks.
+    fn is_key_joined_to_filtered_table(&self, access: &Access) -> bool {
+        let others = self.shape.accesses.iter().zip(&self.plan.steps);
+        let mut filtered = others.filter(|(_, step)| matches!(step.reach, Reach::Key(_)));
+        filtered.any(|(other, _)| self.is_key_joined_with(access, other))
+    }
+
+    /// Whether each column of the shard key of `keyed` is equated with some column of `other`.
+    fn is_key_joined_with(&self, keyed: &Access, other: &Access) -> bool {
+        let key = self.key_columns(keyed);
+        let is_joined = |&column: &usize| {
+            keyed.class_of(column).is_some_and(|class| other.column_in(class).is_some())
+        };
+        !key.is_empty() && key.iter().all(is_joined)
+    }
+
+    /// The problem of the first two accesses that need different shards. A pair that is joined is
+    /// preferred, because the remedy can then name the missing condition.
+    fn separate_sites(&self) -> Option<Finding> {
+        let (accesses, steps) = (&self.shape.accesses, &self.plan.steps);
+        let are_apart = |&(left, right): &(usize, usize)| {
+            let sites = steps[left].site.zip(steps[right].site);
+            sites.is_some_and(|(left_site, right_site)| left_site != right_site)
+        };
+        let joins = self.shape.joins.iter().map(|join| (join.left.access, join.right.access));
+        let joined = joins.map(|(left, right)| (left.min(right), left.max(right)));
+        let all = (0..steps.len()).flat_map(|right| (0..right).map(move |left| (left, right)));
+        let (left, right) =
+            joined.filter(are_apart).min().or_else(|| all.filter(are_apart).min())?;
+        let (left, right) = (&accesses[left], &accesses[right]);
+        Some(Finding {
+            route: Route::SeveralKeys,
+            problem: format!(
+                "Rows of {} are combined with rows of {} across shards.",
+                self.name(left),
+                self.name(right)
+            ),
+            change: self.join_remedy(left, right),
+        })
+    }
+
+    /// The change that would let two accesses meet on one shard, or make their distance harmless.
+    pub(super) fn join_remedy(&self, left: &Access, right: &Access) -> String {
+        let abilities = self.router.abilities;
+        // In `e.manager_id = m.id`, the key `m.id` is already joined with another column, so the
+        // rows have different keys. Equating the keys as well would change the result.
+        let has_two_keys =
+            self.is_key_joined_with(left, right) || self.is_key_joined_with(right, left);
+        let colocation = self.router.colocation(left.table);
+        let are_colocated =
+            colocation.is_some() && colocation == self.router.colocation(right.table);
+
+        if [left.operation, right.operation].contains(&Operation::Insert) {
+            "Read the rows first, then insert them with explicit keys.".into()
+        } else if left.table == right.table && (has_two_keys || self.router.is_key_unique(left)) {
+            "Query the two sides separately, or store the needed columns in the referring row."
+                .into()
+        } else if left.table == right.table {
+            format!("Also equate {} on both sides, if the matching rows share it.", self.key(left))
+        } else if are_colocated && !has_two_keys {
+            format!(
+                "Add {} to the join, if the matching rows share it.",
+                self.key_join(left, right)
+            )
+        } else if abilities.colocates_tables {
+            "Query the tables separately, or make the smaller one a reference table.".into()
+        } else {
+            format!(
+                "{} does not co-locate tables, so store the needed columns in one of them if this \
+                 must be one request.",
+                abilities.name
+            )
+        }
+    }
+
+    /// The condition that would join two co-located tables on their shard keys.
+    fn key_join(&self, left: &Access, right: &Access) -> String {
+        let qualified = |access: &Access, column: usize| {
+            format!("{}.{}", self.name(access), self.column(access, column))
+        };
+        let pairs = self.key_columns(left).iter().zip(self.key_columns(right));
+        let conditions = pairs.map(|(&left_column, &right_column)| {
+            format!("{} = {}", qualified(left, left_column), qualified(right, right_column))
+        });
+        conditions.collect::<Vec<_>>().join(" AND ")
+    }
+}
+
+/// The remedy for a filter that lists several values of the shard key.
+fn list_remedy(access: &Access) -> &'static str {
+    if access.operation == Operation::Read {
+        "Keep the list short or cache the rows; a long list reaches every shard."
+    } else {
+        "Run it once for each value, so that it commits on one shard."
+    }
+}

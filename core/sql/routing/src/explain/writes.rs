@@ -1,0 +1,166 @@
+//! The findings on the side effects of writes, and on what the target refuses.
+
+use super::{Explainer, Finding};
+use crate::shape::{Access, Operation};
+use crate::{KeyUpdates, Refusal, Route, SideEffect, SideEffectKind};
+use alloc::{format, string::String, vec::Vec};
+
+impl Explainer<'_> {
+    pub(super) fn write_findings(&self) -> Vec<Finding> {
+        let refusals = self.plan.refusals.iter().map(|&refusal| self.refusal(refusal));
+        let side_effects = self.plan.side_effects.iter().map(|effect| self.side_effect(effect));
+        let warnings = self.shape.accesses.iter().enumerate().filter_map(|(position, access)| {
+            self.missing_backfill(access).or_else(|| self.restated_key(position, access))
+        });
+        refusals.chain(side_effects).chain(warnings).collect()
+    }
+
+    fn refusal(&self, refusal: Refusal) -> Finding {
+        let (accesses, target) = (&self.shape.accesses, self.router.abilities.name);
+        let (problem, change) = match refusal {
+            Refusal::Join { left, right } => {
+                let (left, right) = (&accesses[left], &accesses[right]);
+                let problem = format!(
+                    "By default, {target} refuses to join {} with {}, because their rows can be on \
+                     different shards.",
+                    self.name(left),
+                    self.name(right)
+                );
+                (problem, self.join_remedy(left, right))
+            }
+            Refusal::KeyUpdate { access } => (
+                format!("{target} refuses to assign {}.", self.assigned_key(&accesses[access])),
+                self.key_update_remedy(&accesses[access]),
+            ),
+            Refusal::KeylessWrite { access } => (
+                format!(
+                    "{target} cannot change rows without a value for {}.",
+                    self.qualified_key(&accesses[access])
+                ),
+                "Find the keys with a query first, then write each row by its whole key.".into(),
+            ),
+            Refusal::Upsert { access } => (
+                format!(
+                    "A conflict target on {} is refused, because {target} cannot see the unique \
+                     indexes of the shards.",
+                    self.name(&accesses[access])
+                ),
+                "Use ON CONFLICT DO NOTHING without a target, followed by an UPDATE if needed."
+                    .into(),
+            ),
+            Refusal::Lock => (
+                format!("{target} locks rows only in a query that needs one shard."),
+                "Lock the rows of one shard key at a time.".into(),
+            ),
+        };
+        Finding { route: Route::Refused, problem, change }
+    }
+
+    fn side_effect(&self, effect: &SideEffect) -> Finding {
+        let access = &self.shape.accesses[effect.access];
+        let table = self.name(access);
+        let other = |table: &usize| &self.router.schema.tables()[*table].name;
+        let (problem, change) = match &effect.kind {
+            SideEffectKind::WriteCopies => (
+                format!("The write goes to every copy of {table}."),
+                format!("Batch such writes outside busy transactions, or leave {table} unsharded."),
+            ),
+            SideEffectKind::MoveRow => (
+                format!(
+                    "Assigning {} can move the row to another shard.",
+                    self.assigned_key(access)
+                ),
+                self.key_update_remedy(access),
+            ),
+            SideEffectKind::WriteIndex(columns) => (
+                format!(
+                    "The write also changes the global index on {table}.{}, on another shard.",
+                    self.columns(access, columns)
+                ),
+                "Drop the index if few statements search by it.".into(),
+            ),
+            SideEffectKind::CheckUnique(columns) => (
+                format!(
+                    "Keeping {table}.{} unique takes a check on another shard.",
+                    self.columns(access, columns)
+                ),
+                format!(
+                    "Add {} to the constraint, if it is enough for the values to differ within one {0}.",
+                    self.key(access)
+                ),
+            ),
+            SideEffectKind::CheckParent(parent) => (
+                format!(
+                    "The foreign key from {table} to {} is checked on another shard.",
+                    other(parent)
+                ),
+                self.foreign_key_remedy(),
+            ),
+            SideEffectKind::CheckChildren(child) => (
+                format!(
+                    "The rows of {} that refer to {table} are sought on other shards.",
+                    other(child)
+                ),
+                self.foreign_key_remedy(),
+            ),
+        };
+        Finding { route: effect.kind.route(), problem, change }
+    }
+
+    fn foreign_key_remedy(&self) -> String {
+        if self.router.abilities.colocates_tables {
+            "Co-locate the tables and put the shard key in the foreign key, or make the parent a \
+             reference table."
+                .into()
+        } else {
+            "Accept the further request, or drop the foreign key and check it in the application."
+                .into()
+        }
+    }
+
+    /// The problem of an INSERT that does not know yet of a backfilled key.
+    fn missing_backfill(&self, access: &Access) -> Option<Finding> {
+        let sharding = self.router.sharding(access)?;
+        let is_omitted = |column: &usize| {
+            access.class_of(*column).is_none() || access.defaulted.contains(column)
+        };
+        let lacks_key = access.operation == Operation::Insert
+            && sharding.is_backfilled
+            && sharding.key.iter().any(is_omitted);
+        lacks_key.then(|| Finding {
+            route: Route::OneShard,
+            problem: format!("The insert lacks the new column {}.", self.qualified_key(access)),
+            change: format!("Supply {}, with the value that the parent row has.", self.key(access)),
+        })
+    }
+
+    /// The problem of an assignment to the shard key that succeeds only while it changes nothing.
+    fn restated_key(&self, position: usize, access: &Access) -> Option<Finding> {
+        let is_tolerated = self.router.abilities.key_updates != KeyUpdates::Move
+            && !self.plan.refusals.contains(&Refusal::KeyUpdate { access: position });
+        (is_tolerated && self.router.assigns_key(access)).then(|| Finding {
+            route: Route::OneShard,
+            problem: format!(
+                "Assigning {} fails if that would move the row to another shard.",
+                self.assigned_key(access)
+            ),
+            change: self.key_update_remedy(access),
+        })
+    }
+
+    /// The columns of the shard key that an access assigns.
+    fn assigned_key_columns(&self, access: &Access) -> String {
+        let mut assigned = self.key_columns(access).to_vec();
+        assigned.retain(|column| access.updated.contains(column));
+        self.columns(access, &assigned)
+    }
+
+    fn assigned_key(&self, access: &Access) -> String {
+        format!("{}.{}", self.name(access), self.assigned_key_columns(access))
+    }
+
+    fn key_update_remedy(&self, access: &Access) -> String {
+        let key = self.assigned_key_columns(access);
+        format!("Remove {key} from SET. If it must change, delete the row and insert it again.")
+    }
+}

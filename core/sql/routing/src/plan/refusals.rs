@@ -1,0 +1,66 @@
+//! Finds the reasons for which a target would not run a statement under a design.
+//!
+//! Only refusals that come from sharding are known here. A target may also lack a function or some
+//! syntax, and three of them do not speak SQL at all. For those, a statement stands for the
+//! requests with which the application would replace it.
+
+use super::{Keys, Plan, Reach, Refusal, Router};
+use crate::shape::{Operation, Shape};
+use crate::{Joins, KeyUpdates, Route};
+use alloc::vec::Vec;
+
+impl Router<'_> {
+    /// The refusals of a plan whose steps are known.
+    pub(super) fn refusals(&self, shape: &Shape, plan: &Plan) -> Vec<Refusal> {
+        let abilities = self.abilities;
+        let mut refusals = Vec::new();
+        if abilities.joins == Joins::ColocatedOnly {
+            refusals.extend(self.join_across_sites(shape, plan));
+        }
+        for (position, (access, step)) in shape.accesses.iter().zip(&plan.steps).enumerate() {
+            if self.assigns_key(access) && !self.may_assign_key(step.reach) {
+                refusals.push(Refusal::KeyUpdate { access: position });
+            }
+            let changes_rows = matches!(access.operation, Operation::Update | Operation::Delete);
+            if changes_rows && step.reach.is_scatter() && !abilities.scatters_writes {
+                refusals.push(Refusal::KeylessWrite { access: position });
+            }
+            if access.is_upsert && step.reach != Reach::AnyShard && !abilities.has_upserts {
+                refusals.push(Refusal::Upsert { access: position });
+            }
+        }
+        let spans_shards = plan.route_of_rows() != Route::OneShard;
+        if shape.locks_rows && spans_shards && !abilities.locks_across_shards {
+            refusals.push(Refusal::Lock);
+        }
+        refusals
+    }
+
+    fn may_assign_key(&self, reach: Reach) -> bool {
+        match self.abilities.key_updates {
+            KeyUpdates::Move | KeyUpdates::FailIfMoved => true,
+            // The assigned value is assumed to be the one in the filter; see the parent module.
+            KeyUpdates::OnlyRestated => reach == Reach::Key(Keys::One),
+            KeyUpdates::Refused => false,
+        }
+    }
+
+    /// The first two sharded accesses of one query block that need different shards.
+    ///
+    /// Accesses in different blocks are no obstacle. The target runs an independent subquery or a
+    /// CTE first, and sends its result to every shard that needs it.
+    fn join_across_sites(&self, shape: &Shape, plan: &Plan) -> Option<Refusal> {
+        let is_joinable = |&position: &usize| {
+            let access = &shape.accesses[position];
+            access.operation != Operation::Insert && self.sharding(access).is_some()
+        };
+        let sharded = (0..shape.accesses.len()).filter(is_joinable);
+        sharded.clone().find_map(|right| {
+            let left = sharded.clone().take_while(|&left| left < right).find(|&left| {
+                shape.accesses[left].block == shape.accesses[right].block
+                    && plan.steps[left].site != plan.steps[right].site
+            })?;
+            Some(Refusal::Join { left, right })
+        })
+    }
+}

@@ -1,0 +1,118 @@
+//! Finds the work that a write causes on shards other than those of its own rows.
+//!
+//! An INSERT that gives its shard key looks local, but may not be. If `users` is sharded by `id`
+//! and has a unique `email`, the address must be checked on whichever shard it hashes to. A foreign
+//! key likewise needs the shard of its parent row, unless the two rows are certain to share one.
+//!
+//! Most targets do not enforce such constraints, and their export widens or drops them. The only
+//! check that remains there is the one that a unique global index performs.
+
+use super::{Router, SideEffect, SideEffectKind};
+use crate::shape::{Access, Operation, Shape};
+use crate::{ForeignKey, GlobalIndexes, Index, KeyUpdates, Sharding, TableLayout};
+use alloc::vec::Vec;
+
+impl Router<'_> {
+    pub(super) fn side_effects(&self, shape: &Shape) -> Vec<SideEffect> {
+        let mut effects = Vec::new();
+        for (position, access) in shape.accesses.iter().enumerate() {
+            if access.operation == Operation::Read {
+                continue;
+            }
+            let mut kinds = match self.layout.table(access.table) {
+                TableLayout::Unsharded => Vec::new(),
+                TableLayout::Reference => [SideEffectKind::WriteCopies].into(),
+                TableLayout::Sharded(sharding) => self.index_writes(access, sharding),
+            };
+            if self.abilities.key_updates == KeyUpdates::Move && self.assigns_key(access) {
+                kinds.push(SideEffectKind::MoveRow);
+            }
+            if self.abilities.checks_constraints_across_shards {
+                kinds.extend(self.parent_checks(access));
+                kinds.extend(self.child_checks(access));
+            }
+            effects.extend(kinds.into_iter().map(|kind| SideEffect { access: position, kind }));
+        }
+        effects
+    }
+
+    /// One effect for each index whose entries are not on the shards of their rows, if the write
+    /// changes that index.
+    fn index_writes(&self, access: &Access, sharding: &Sharding) -> Vec<SideEffectKind> {
+        let indexes = &self.table(access).indexes;
+        let others = indexes.iter().filter(|index| {
+            self.is_remote(index, sharding) && !sharding.global_indexes.contains(&index.columns)
+        });
+        let remote = sharding.global_indexes.iter().chain(others.map(|index| &index.columns));
+        let written = remote.filter(|columns| access.writes_any(columns));
+        let effects = written.map(|columns| {
+            let is_unique =
+                indexes.iter().any(|index| index.is_unique && index.columns == *columns);
+            if is_unique && access.operation != Operation::Delete {
+                SideEffectKind::CheckUnique(columns.clone())
+            } else {
+                SideEffectKind::WriteIndex(columns.clone())
+            }
+        });
+        effects.collect()
+    }
+
+    /// Whether an index of the schema spans shards, although the design does not call it global.
+    fn is_remote(&self, index: &Index, sharding: &Sharding) -> bool {
+        let includes_key = !sharding.key.is_empty()
+            && sharding.key.iter().all(|column| index.columns.contains(column));
+        let spans_shards = self.abilities.global_indexes == GlobalIndexes::All
+            || (index.is_unique && self.abilities.checks_constraints_across_shards);
+        spans_shards && !includes_key
+    }
+
+    /// The checks that the rows to which a written row refers exist.
+    fn parent_checks(&self, access: &Access) -> impl Iterator<Item = SideEffectKind> {
+        let is_set = |column: &usize| match access.operation {
+            // A reference that is left out is NULL, and needs no check.
+            Operation::Insert => !access.defaulted.contains(column),
+            _ => access.updated.contains(column),
+        };
+        let foreign_keys = self.table(access).foreign_keys.iter();
+        foreign_keys
+            .filter(move |foreign_key| foreign_key.columns.iter().any(is_set))
+            .filter(|foreign_key| {
+                *self.layout.table(foreign_key.parent) != TableLayout::Reference
+                    && !self.is_local_reference(access.table, foreign_key)
+            })
+            .map(|foreign_key| SideEffectKind::CheckParent(foreign_key.parent))
+    }
+
+    /// The searches for the rows that refer to a deleted row, or to a key that changes.
+    fn child_checks(&self, access: &Access) -> impl Iterator<Item = SideEffectKind> {
+        let is_affected = |foreign_key: &ForeignKey| {
+            let changes_key =
+                foreign_key.parent_columns.iter().any(|column| access.updated.contains(column));
+            foreign_key.parent == access.table
+                && (access.operation == Operation::Delete || changes_key)
+        };
+        let children = self.schema.children(access.table).iter().copied();
+        let checked = children.filter(move |&child| {
+            let mut foreign_keys = self.schema.tables()[child].foreign_keys.iter();
+            foreign_keys.any(|foreign_key| {
+                is_affected(foreign_key) && !self.is_local_reference(child, foreign_key)
+            })
+        });
+        checked.map(SideEffectKind::CheckChildren)
+    }
+
+    /// Whether each row of `child` is on the same shard as the row to which it refers.
+    fn is_local_reference(&self, child: usize, foreign_key: &ForeignKey) -> bool {
+        match (self.layout.table(child), self.layout.table(foreign_key.parent)) {
+            (TableLayout::Unsharded, TableLayout::Unsharded) => true,
+            (TableLayout::Sharded(own), TableLayout::Sharded(parent)) => {
+                let pairs = || foreign_key.columns.iter().zip(&foreign_key.parent_columns);
+                let mut key_pairs = own.key.iter().zip(&parent.key);
+                self.colocation(child) == self.colocation(foreign_key.parent)
+                    && !own.key.is_empty()
+                    && key_pairs.all(|key_pair| pairs().any(|pair| pair == key_pair))
+            }
+            _ => false,
+        }
+    }
+}

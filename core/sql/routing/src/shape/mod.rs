@@ -1,0 +1,202 @@
+//! Finds the tables, filters and joins of a statement.
+//!
+//! To tell which shards a statement needs under any design, the analysis must know which columns it
+//! fixes. It therefore reduces the statement to its shape. Each class of the shape has a *binding*,
+//! which says whether the class has no value, one value or several.
+//!
+//! For example, `SELECT * FROM orders o JOIN items i ON i.order_id = o.id WHERE o.id = $1` has two
+//! accesses and one class, which holds `o.id` and `i.order_id` and is bound to `$1`. The statement
+//! needs only one shard if the tables are co-located by those columns.
+//!
+//! `rewrite` parses a template, and a `walker` visits its syntax tree with the methods in
+//! `statement`, `query`, `cte`, `condition` and `expression`. The walker turns each column, value
+//! and computed expression into a *term*, and reports the equalities between terms to `classes`,
+//! which builds the shape.
+//!
+//! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
+//! statement from being classified.
+//!
+//! The crate root defines *template*, *call*, *design*, *shape*, *access* and *class*.
+
+mod classes;
+mod condition;
+mod cte;
+mod expression;
+mod query;
+mod rewrite;
+mod statement;
+mod walker;
+
+pub(crate) use rewrite::parse_template;
+pub(crate) use walker::of_statement;
+
+use alloc::vec::Vec;
+
+/// The properties of a statement that decide its routing, independent of any design.
+#[derive(Clone, Debug, Default)]
+pub struct Shape {
+    /// One for each table reference, including those in subqueries, CTEs and views.
+    pub accesses: Vec<Access>,
+    /// The binding of each class. `Access::equalities` says which columns the classes hold.
+    pub classes: Vec<Binding>,
+    /// For each class that is bound to several values, an ID of the predicate that lists them, or
+    /// `None` if they come from a FROM clause or an INSERT. Lists with the same ID are the columns
+    /// of one list of rows, as in `(a, b) IN (…)`. Lists with different IDs are independent.
+    pub predicates: Vec<Option<usize>>,
+    /// For each parameter, the first column that it is compared with or assigned to, if any.
+    pub parameters: Vec<Option<ColumnId>>,
+    /// The columns that are equated with each other directly, and not only through a value.
+    pub joins: Vec<EquiJoin>,
+    /// The directions in which those joins can restrict a table.
+    pub join_filters: Vec<JoinFilter>,
+    /// Whether the statement has a clause such as FOR UPDATE.
+    pub locks_rows: bool,
+}
+
+/// The fact that only those rows of `target` matter which match a row of `source`. An inner join
+/// filters in both directions, but `a LEFT JOIN b` filters only `b`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct JoinFilter {
+    pub source: AccessColumn,
+    pub target: AccessColumn,
+}
+
+/// A column of the schema.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ColumnId {
+    /// The position in the schema.
+    pub table: usize,
+    /// The position in `Table::columns`.
+    pub column: usize,
+}
+
+/// A column of one table reference. Unlike `ColumnId`, it tells the sides of a self-join apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct AccessColumn {
+    /// The position in `Shape::accesses`.
+    pub access: usize,
+    /// The position in `Table::columns`.
+    pub column: usize,
+}
+
+/// An equality between two columns, such as `i.order_id = o.id`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct EquiJoin {
+    pub left: AccessColumn,
+    pub right: AccessColumn,
+}
+
+/// The fact that a column of an access belongs to a class, and so equals its other members.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Equality {
+    /// The position in `Table::columns`.
+    pub column: usize,
+    /// The position in `Shape::classes`.
+    pub class: usize,
+}
+
+/// One reference to a table in a statement, with the columns that the statement constrains.
+#[derive(Clone, Debug, Default)]
+pub struct Access {
+    pub table: usize,
+    pub operation: Operation,
+    /// The columns that are filtered by equality, joined or inserted, each with its class.
+    pub equalities: Vec<Equality>,
+    /// Columns that a condition compares with values itself, and not only through a join.
+    pub stated: Vec<usize>,
+    /// Columns compared by `<`, `>` or BETWEEN anywhere.
+    pub ranges: Vec<usize>,
+    /// Those of `ranges` whose bound is a value, and holds for every row that matters.
+    pub bounded: Vec<usize>,
+    /// Columns that UPDATE or DO UPDATE may change.
+    pub updated: Vec<usize>,
+    /// Columns that only some branches of an OR filter, as in `$1 IS NULL OR a = $1`.
+    pub optional: Vec<usize>,
+    /// Columns that an INSERT leaves to their defaults.
+    pub defaulted: Vec<usize>,
+    /// Whether an INSERT lists several rows, or takes them from a query.
+    pub inserts_several_rows: bool,
+    /// Whether an INSERT has ON CONFLICT with a target, or ON DUPLICATE KEY UPDATE.
+    pub is_upsert: bool,
+    /// Numbers the query blocks, such as a SELECT or an UPDATE with its FROM clause. A correlated
+    /// subquery cannot run by itself, and so has the number of the block to which it refers.
+    pub block: usize,
+    /// Numbers the innermost subquery that is used as a value; 0 outside any such subquery.
+    pub scalar_subquery: usize,
+}
+
+/// The action that an access performs on its table.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Operation {
+    #[default]
+    Read,
+    Insert,
+    Update,
+    Delete,
+}
+
+/// The value or values that a statement gives to a class of equal columns. Parameters are positions
+/// among a call's arguments.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Binding {
+    /// No value is given, although the columns may be joined with each other.
+    #[default]
+    Free,
+    /// One value that is not a parameter, such as a default or `now()`.
+    Constant,
+    /// The value of one parameter.
+    Parameter(usize),
+    /// An IN list, alternatives under OR, or the rows of an INSERT.
+    List(Vec<usize>),
+    /// The elements of an array parameter.
+    Array(usize),
+    /// This many alternatives that are not parameters, as in `IN (md5($1), md5($2))`.
+    Computed(usize),
+}
+
+impl Binding {
+    /// Whether the binding fixes a single value, as opposed to several or none.
+    #[must_use]
+    pub fn is_one_value(&self) -> bool {
+        matches!(self, Self::Parameter(_) | Self::Constant)
+    }
+}
+
+impl EquiJoin {
+    /// The join as it is written, and with its sides swapped.
+    #[must_use]
+    pub fn both_ways(self) -> [Self; 2] {
+        [self, Self { left: self.right, right: self.left }]
+    }
+}
+
+impl Access {
+    /// Whether the access may add, remove or change an entry of an index on `columns`.
+    #[must_use]
+    pub fn writes_any(&self, columns: &[usize]) -> bool {
+        matches!(self.operation, Operation::Insert | Operation::Delete)
+            || self.updated.iter().any(|column| columns.contains(column))
+    }
+
+    /// The index in `Shape::classes` of the column's class, if the column is equated with anything.
+    #[must_use]
+    pub fn class_of(&self, column: usize) -> Option<usize> {
+        let equality = self.equalities.iter().find(|equality| equality.column == column)?;
+        Some(equality.class)
+    }
+
+    /// The first column of this access that belongs to `class`, if any.
+    #[must_use]
+    pub fn column_in(&self, class: usize) -> Option<usize> {
+        let equality = self.equalities.iter().find(|equality| equality.class == class)?;
+        Some(equality.column)
+    }
+}
+
+impl Shape {
+    /// The value that the statement gives to a column of `access`; `Free` if there is none.
+    #[must_use]
+    pub fn binding(&self, access: &Access, column: usize) -> &Binding {
+        access.class_of(column).map_or(&Binding::Free, |class| &self.classes[class])
+    }
+}

@@ -1,0 +1,211 @@
+//! Tests of routes, explanations and the tally. The advisor's tests cover the shapes of more SQL.
+
+use crate::{
+    Abilities, Category, Column, Explanation, ForeignKey, Index, Route, Router, Schema, Sharding,
+    Table, TableLayout, Tally, TransactionLog,
+};
+use alloc::string::{String, ToString};
+use alloc::{vec, vec::Vec};
+
+const CUSTOMERS: usize = 0;
+const PRODUCTS: usize = 2;
+
+/// A table whose first column is its primary key.
+fn table(name: &str, columns: &[&str], foreign_keys: Vec<ForeignKey>) -> Table {
+    let column = |name: &&str| Column { name: (*name).into(), ..Column::default() };
+    let columns = columns.iter().map(column).collect();
+    Table { name: name.into(), columns, indexes: vec![unique(&[0])], foreign_keys }
+}
+
+fn unique(columns: &[usize]) -> Index {
+    Index { columns: columns.into(), is_unique: true, ..Index::default() }
+}
+
+fn reference(column: usize, parent: usize) -> ForeignKey {
+    ForeignKey { columns: vec![column], parent, parent_columns: vec![0] }
+}
+
+fn sharded(group: usize) -> Sharding {
+    Sharding { key: vec![0], group, ..Sharding::default() }
+}
+
+/// A shop whose orders are co-located with their customers, who have a global index on `email`.
+/// Products have a key of their own, and events are sharded by ranges of time.
+fn with_router<T>(abilities: &Abilities, test: impl FnOnce(&Router<'_>) -> T) -> T {
+    let mut customers = table("customers", &["id", "email", "name"], Vec::new());
+    customers.indexes.push(unique(&[1]));
+    let references = vec![reference(0, CUSTOMERS), reference(2, PRODUCTS)];
+    let mut orders = table("orders", &["customer_id", "id", "product_id", "total"], references);
+    orders.indexes = vec![unique(&[0, 1])];
+    let schema = Schema::new(vec![
+        customers,
+        orders,
+        table("products", &["id", "price"], Vec::new()),
+        table("countries", &["code", "name"], Vec::new()),
+        table("settings", &["name", "value"], Vec::new()),
+        table("events", &["at", "kind"], Vec::new()),
+    ]);
+    let layout = vec![
+        TableLayout::Sharded(Sharding { global_indexes: vec![vec![1]], ..sharded(0) }),
+        TableLayout::Sharded(sharded(0)),
+        TableLayout::Sharded(sharded(1)),
+        TableLayout::Reference,
+        TableLayout::Unsharded,
+        TableLayout::Sharded(Sharding { is_ordered: true, ..sharded(2) }),
+    ];
+    test(&Router { schema: &schema, layout: &layout, abilities })
+}
+
+fn explain(abilities: &Abilities, sql: &str) -> Explanation {
+    with_router(abilities, |router| {
+        let shape = router.schema.analyze(sql).unwrap();
+        router.explain(&shape, &router.plan(&shape))
+    })
+}
+
+const TARGETS: [Abilities; 5] = [
+    Abilities::SHARDLAB,
+    Abilities::POSTGRES_FDW,
+    Abilities::CITUS,
+    Abilities::VITESS,
+    Abilities::DYNAMODB,
+];
+
+/// Each line has the first letters of a statement's route on each of `TARGETS`, then the statement.
+const ROUTES: &str = "
+    one one one one one  select * from orders where customer_id = $1
+    one one one one one  select * from countries
+    one one one one one  select * from settings
+    sev sev sev sev sev  select * from orders where customer_id in ($1, $2)
+    sca sca sca sca sca  select * from orders where id = $1
+    sca sca sca sca sca  select * from orders where customer_id = $1 or total > $2
+    ind sca sca ind ind  select * from customers where email = $1
+    one one one one sev  select * from customers c join orders o on o.customer_id = c.id where c.id = $1
+    one one one one sev  select * from customers c, orders o where c.id = $1 and o.customer_id = $2
+    sev sev ref sev sev  select * from customers a, customers b where a.id = $1 and b.id = $2
+    sev sev sev sev sev  select * from orders o, settings s where o.customer_id = $1
+    sca sca sca sca sca  select * from customers c join orders o on o.customer_id = c.id
+    ind sca sca ind ind  select * from customers c join orders o on o.customer_id = c.id where email = $1
+    sev sca sev sev sev  select * from customers c join orders o on o.customer_id = c.id where c.id in ($1, $2)
+    one sca one one sev  select (select count(*) from orders where customer_id = c.id) from customers c where id = $1
+    one one one one sev  select * from customers c where id = $1 and not exists (select 1 from orders where customer_id = c.id)
+    sev sca ref sev sev  select * from orders o join products p on p.id = o.product_id where customer_id = $1
+    sca sca ref sca sca  select * from products p left join orders o on p.id = o.product_id and customer_id = $1
+    sev sca sca sev sev  select * from products where id in (select product_id from orders where customer_id = $1)
+    sev sca ref sev sev  select * from products p where exists (select 1 from orders where product_id = p.id and customer_id = $1)
+    sca sca ref sca sca  select * from products p where not exists (select 1 from orders where product_id = p.id and customer_id = $1)
+    sca sca sca sca sca  select * from settings s join products p on p.id = s.value
+    sca sca ref sca sca  select * from orders where total > $1 for update
+    sev sev sev sev sev  select * from events where at > $1
+    sca sca sca sca sca  select * from events where at > $1 or kind = $2
+    one one one one one  insert into products values ($1, $2)
+    sev sev sev sev sev  insert into products (price) values ($1), ($2)
+    one ref one one one  insert into products values ($1, $2) on conflict (id) do update set price = $2
+    one one one one one  insert into orders (customer_id, id) values ($1, $2)
+    con one one one one  insert into orders values ($1, $2, $3, $4)
+    con con con con con  insert into customers values ($1, $2, $3)
+    one one one one one  update customers set name = $2 where id = $1
+    ind ind ind ind ind  delete from customers where id = $1
+    con one one one one  delete from products where id = $1
+    sca sca sca sca ref  update orders set total = $2 where id = $1
+    sev one one ref ref  update events set at = $2 where at = $1
+    sca sca ref ref ref  update events set at = $2 where kind = $1
+    eve eve eve eve eve  update countries set name = $1
+";
+
+#[test]
+fn a_route_depends_on_the_statement_and_on_the_target() {
+    for line in ROUTES.trim().lines() {
+        let (expected, sql) = line.trim().split_once("  ").unwrap();
+        let explanations = TARGETS.map(|abilities| explain(&abilities, sql));
+        let routes = explanations.each_ref().map(|explanation| &explanation.route.keyword()[..3]);
+        assert_eq!(routes.join(" "), expected, "{sql}");
+        for Explanation { route, reason, remedy, needs_attention } in explanations {
+            assert!(reason.ends_with('.') && remedy.ends_with('.'), "{sql}: {reason} {remedy}");
+            assert!(needs_attention || route == Route::OneShard, "{sql}");
+        }
+    }
+}
+
+#[test]
+fn the_reason_and_the_remedy_name_the_cause() {
+    let join =
+        "select * from orders o join products p on p.id = o.product_id where customer_id = $1";
+    let on_postgres = explain(&Abilities::POSTGRES_FDW, join);
+    assert!(on_postgres.reason.starts_with("Without a value for products.id, it goes to every"));
+    assert!(on_postgres.remedy.starts_with("Read the other table first, then add products.id = ?"));
+    let on_citus = explain(&Abilities::CITUS, join);
+    assert!(on_citus.reason.starts_with("By default, Citus refuses to join orders with products"));
+
+    let by_email = explain(&Abilities::POSTGRES_FDW, "select * from customers where email = $1");
+    assert_eq!(by_email.remedy, "Look up id in the index first, then add customers.id = ?.");
+}
+
+#[test]
+fn every_index_of_cockroachdb_is_global() {
+    let schema = Schema::new(vec![table("items", &["id", "order_id"], Vec::new())]);
+    let layout = vec![TableLayout::Sharded(Sharding { key: vec![1], ..Sharding::default() })];
+    let shape = schema.analyze("select * from items where id = $1").unwrap();
+    let route =
+        |abilities| Router { schema: &schema, layout: &layout, abilities }.plan(&shape).route();
+    assert_eq!(route(&Abilities::COCKROACHDB), Route::IndexLookup);
+    assert_eq!(route(&Abilities::VITESS), Route::Scatter);
+}
+
+/// Counts transactions, each of which is a list of templates with their arguments.
+fn tally(transactions: &[&[(&str, &[&str])]]) -> Tally {
+    with_router(&Abilities::POSTGRES_FDW, |router| {
+        let mut tally = Tally::default();
+        for calls in transactions {
+            let mut log = TransactionLog::default();
+            for (sql, arguments) in *calls {
+                let arguments: Vec<String> = arguments.iter().map(ToString::to_string).collect();
+                let shape = router.schema.analyze(sql).unwrap();
+                tally.add_statement(&mut log, router, sql, &shape, &arguments);
+            }
+            tally.add_transaction(&log);
+        }
+        tally
+    })
+}
+
+#[test]
+fn a_transaction_is_judged_by_its_keys_and_not_by_their_shards() {
+    let rename = "update customers set name = $2 where id = $1";
+    let order = "insert into orders values ($1, $2, $3, $4)";
+    let reprice = "update products set price = $2 where id = $1";
+    let new_product = "insert into products (price) values ($1)";
+    let writes_several =
+        |calls: &[(&str, &[&str])]| tally(&[calls]).calls(Category::CrossShardWrite) == 1;
+    assert!(!writes_several(&[(rename, &["1", "'a'"]), (order, &["1", "2", "3", "4"])]));
+    assert!(writes_several(&[(rename, &["1", "'a'"]), (rename, &["2", "'a'"])]));
+    // Equal values in tables that are not co-located are a coincidence.
+    assert!(writes_several(&[(rename, &["1", "'a'"]), (reprice, &["1", "5"])]));
+    assert!(!writes_several(&[(new_product, &["5"]), (reprice, &["7", "6"])]));
+    assert!(writes_several(&[(new_product, &["5"]), (new_product, &["5"])]));
+}
+
+#[test]
+fn arguments_reveal_two_keys_that_the_template_hides() {
+    let sql = "select * from customers c, orders o where c.id = $1 and o.customer_id = $2";
+    let counted = tally(&[&[(sql, &["1", "1"])], &[(sql, &["1", "2"])]]);
+    assert_eq!(counted.calls(Category::CrossShardRead), 1);
+}
+
+#[test]
+fn a_scatter_is_listed_once_whatever_the_length_of_its_list() {
+    let counted = tally(&[
+        &[("select * from orders where id in ($1, $2)", &[])],
+        &[("select * from orders where id in ($1, $2, $3)", &[])],
+        &[("select * from orders where customer_id = $1", &["1"])],
+    ]);
+    let expected = "One shard: 1 of 3 statements
+
+Scatter: 2 of 3
+  2 calls
+    select * from orders where id in ($1, $2)
+    Without a value for orders.customer_id, it goes to every shard.
+    Add orders.customer_id = ? if it is known; otherwise keep a lookup table by id.
+";
+    assert_eq!(counted.to_string(), expected);
+}

@@ -1,0 +1,170 @@
+//! Tells whether the statements of a transaction stay on one shard together.
+//!
+//! Each statement of a transfer between two accounts needs one shard, but the transfer needs two,
+//! and so a distributed commit. The analysis therefore collects the *places* that a transaction
+//! uses. A place is anything that is assigned to a shard independently of the others: one key value
+//! of a co-location group, the first shard, or an entry of a global index.
+//!
+//! Two places count as two even if they happen to hash to the same shard. In a new test database,
+//! the first user and the first order both have the ID 1, which proves nothing about production.
+//!
+//! Some key values are not among the arguments. A key that the database generates is a new place,
+//! unless a later statement names a value that it could have been: inserting an order and then its
+//! items uses one place. Any other unknown value is assumed to be one that the transaction uses
+//! elsewhere in the same group.
+
+use crate::shape::{Access, Operation, Shape};
+use crate::values::key_hashes;
+use crate::{Keys, Plan, Reach, Router, SideEffectKind};
+use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::{string::String, vec::Vec};
+
+/// Further values of one group are ignored, which bounds the memory of a long transaction.
+const MAX_VALUES_PER_GROUP: usize = 64;
+
+/// The places that the statements of one transaction have used so far.
+#[derive(Clone, Debug, Default)]
+pub struct Transaction {
+    used: Places,
+    written: Places,
+}
+
+/// The extent of a transaction.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Spread {
+    OneShard,
+    /// The transaction uses several shards, but writes at most one.
+    ReadsSeveral,
+    /// The transaction writes several shards, so an atomic commit needs two phases.
+    WritesSeveral,
+}
+
+/// A set of places.
+#[derive(Clone, Debug, Default)]
+struct Places {
+    has_every_shard: bool,
+    has_first_shard: bool,
+    /// The key values, by the number that `Router::colocation` gives to their tables.
+    groups: BTreeMap<usize, GroupKeys>,
+    /// The number of places that no other statement is expected to share.
+    others: usize,
+}
+
+/// The key values of one co-location group. An entry without any stands for one unknown value.
+#[derive(Clone, Debug, Default)]
+struct GroupKeys {
+    /// The hashes of the values that the arguments show.
+    known: BTreeSet<u64>,
+    /// The number of keys that the database has generated.
+    generated: usize,
+}
+
+/// One access of one call.
+struct Use<'a> {
+    router: &'a Router<'a>,
+    shape: &'a Shape,
+    access: &'a Access,
+    reach: Reach,
+    arguments: &'a [String],
+}
+
+impl Transaction {
+    /// Adds a call of a template. `arguments` are SQL literals, and may be empty if not known.
+    pub fn add(&mut self, router: &Router<'_>, shape: &Shape, plan: &Plan, arguments: &[String]) {
+        for (access, step) in shape.accesses.iter().zip(&plan.steps) {
+            let used = Use { router, shape, access, reach: step.reach, arguments };
+            self.used.add_rows(&used);
+            // The index entry is read, even by a statement that then writes the row.
+            self.used.others += usize::from(matches!(step.reach, Reach::Index { .. }));
+            if access.operation != Operation::Read {
+                self.written.add_rows(&used);
+            }
+        }
+        for effect in &plan.side_effects {
+            match effect.kind {
+                SideEffectKind::WriteCopies => {
+                    self.used.has_every_shard = true;
+                    self.written.has_every_shard = true;
+                }
+                SideEffectKind::CheckParent(_) | SideEffectKind::CheckChildren(_) => {
+                    self.used.others += 1;
+                }
+                SideEffectKind::MoveRow
+                | SideEffectKind::WriteIndex(_)
+                | SideEffectKind::CheckUnique(_) => {
+                    self.used.others += 1;
+                    self.written.others += 1;
+                }
+            }
+        }
+    }
+
+    #[must_use]
+    pub fn spread(&self) -> Spread {
+        let spans_shards = |places: &Places| places.count().is_none_or(|count| count > 1);
+        if spans_shards(&self.written) {
+            Spread::WritesSeveral
+        } else if spans_shards(&self.used) {
+            Spread::ReadsSeveral
+        } else {
+            Spread::OneShard
+        }
+    }
+
+    /// The number of places that the transaction uses; `None` if it uses every shard.
+    #[must_use]
+    pub fn place_count(&self) -> Option<usize> {
+        self.used.count()
+    }
+}
+
+impl Places {
+    fn count(&self) -> Option<usize> {
+        let keys = self.groups.values().map(|keys| keys.known.len().max(keys.generated).max(1));
+        let count = keys.sum::<usize>() + usize::from(self.has_first_shard) + self.others;
+        (!self.has_every_shard).then_some(count)
+    }
+
+    /// Adds the places of an access's own rows.
+    fn add_rows(&mut self, used: &Use<'_>) {
+        let Some(group) = used.router.colocation(used.access.table) else {
+            self.has_first_shard |= used.reach == Reach::FirstShard;
+            return;
+        };
+        let keys = self.groups.entry(group).or_default();
+        let hashes = used.key_hashes();
+        match used.reach {
+            Reach::EveryShard { .. } => self.has_every_shard = true,
+            Reach::Key(_) if !hashes.is_empty() => {
+                let room = MAX_VALUES_PER_GROUP.saturating_sub(keys.known.len());
+                keys.known.extend(hashes.into_iter().take(room));
+            }
+            Reach::Key(Keys::One) => keys.generated += usize::from(used.generates_key()),
+            // The entry in `groups` is one place, and several unknown values are at least two.
+            Reach::Key(Keys::Several)
+            | Reach::Index { keys: Keys::Several, .. }
+            | Reach::Join { .. }
+            | Reach::Range
+            | Reach::Computed => self.others += 1,
+            _ => {}
+        }
+    }
+}
+
+impl Use<'_> {
+    fn key(&self) -> &[usize] {
+        self.router.sharding(self.access).map_or(&[], |sharding| &sharding.key)
+    }
+
+    /// The hashes of the shard key's values; empty if the arguments do not show them.
+    fn key_hashes(&self) -> Vec<u64> {
+        let classes = self.key().iter().map(|&column| self.access.class_of(column));
+        let classes: Option<Vec<usize>> = classes.collect();
+        classes.map_or_else(Vec::new, |classes| key_hashes(self.shape, &classes, self.arguments))
+    }
+
+    /// Whether the access inserts a row with a key that no other row of its table has.
+    fn generates_key(&self) -> bool {
+        self.access.operation == Operation::Insert && self.router.is_key_unique(self.access)
+    }
+}
