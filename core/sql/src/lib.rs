@@ -76,6 +76,7 @@ pub mod shard;
 pub mod txn;
 
 pub use gateway::{Cluster, Progress, Reply};
+pub use shardlab_routing as routing;
 pub use shardlab_sql_query::{
     DefaultSharding, Settings, bind, bugs, catalog, clock, distributed_planner, executor,
     functions, optimizer, partial_index, partitions, plan, sequence, statistics, table_version,

@@ -217,7 +217,8 @@ impl Index {
     }
 
     /// The place in the stored key that holds a column unchanged, such as `a` in `(lower(b), a)`.
-    pub(crate) fn key_position(&self, column: usize) -> Option<usize> {
+    #[must_use]
+    pub fn key_position(&self, column: usize) -> Option<usize> {
         if self.is_stored_by_exprs() {
             let plain = PhysicalExpr::Column(ColumnSlot::Local(column));
             self.key_exprs.iter().position(|key| *key == plain)

@@ -496,7 +496,8 @@ impl Job {
             .statement_catalog
             .get_or_insert_with(|| Rc::clone(&cx.gateway.committed_catalog));
         let catalog_version = catalog.version;
-        if !is_foreign_key_action && cx.session.txn.compound.is_none() {
+        let is_client_statement = !is_foreign_key_action && cx.session.txn.compound.is_none();
+        if is_client_statement {
             let Session { txn, trace, .. } = &mut *cx.session;
             *trace = TxnTrace {
                 txn: txn.id,
@@ -507,6 +508,9 @@ impl Job {
             };
         }
         let state = cx.plan_next_part(statement)?;
+        if is_client_statement {
+            cx.check_scatter(statement)?;
+        }
         if !is_foreign_key_action && !cx.session.txn.is_in_substatement() {
             self.column_types = state.result_columns().types.to_vec();
         }
@@ -515,7 +519,7 @@ impl Job {
             state => return Ok(state),
         };
         if !is_foreign_key_action {
-            self.traffic.scatters |= cx.check_scatter(&read)?;
+            self.traffic.scatters |= read.distributed_plan().scatters(&cx.gateway.catalog);
             let keeps_plan = cx.gateway.settings.keep_explain_trees;
             self.plan = keeps_plan.then(|| Rc::new(read.explain_tree().clone()));
         }

@@ -19,6 +19,7 @@
 //! | `ddl` | The edits of the catalog that DDL statements stand for |
 //! | `jobs` | The durable jobs that apply those edits while traffic continues |
 //! | `resharding` | Moving rows between shards while traffic continues |
+//! | `routing` | The classification of statements by the shards that they need |
 //! | `cluster` | The in-process driver |
 //!
 //! For example, an UPDATE obtains a snapshot from the oracle, which is the clock of the metadata
@@ -44,6 +45,7 @@ mod jobs;
 mod queries;
 mod reply;
 mod resharding;
+mod routing;
 mod state;
 mod transactions;
 
@@ -51,12 +53,12 @@ pub use cluster::client_session::BlockStatus;
 pub use cluster::prepared::PreparedQuery;
 pub use cluster::{Cluster, Progress, Resumed};
 pub use connections::describe::ColumnDescription;
-pub use connections::options::SCATTER_DISABLED_MESSAGE;
 pub use connections::prepared_statement::{PreparedStatement, PreparedStatements};
 pub use dml::constraint_modes::ConstraintModes;
 pub use job::{Job, JobStep, Responses, Round};
 pub use jobs::{JobSettings, JobSummary, RunningJob};
 pub use reply::{Reply, Traffic};
+pub use routing::{AnalyzedCall, SCATTER_DISABLED_MESSAGE};
 pub use state::RoutedRequest;
 pub use transactions::footprint::Footprint;
 pub use transactions::trace::{CommitInfo, TxnTrace};
@@ -114,6 +116,8 @@ pub struct Gateway {
     committed_catalog: Rc<Catalog>,
     /// A copy of `committed_catalog` that planning may modify within one step.
     catalog: Catalog,
+    /// The description of the catalog with which a statement's route was last analyzed.
+    design: Option<Rc<routing::Design>>,
     /// The planner's statistics.
     estimates: Rc<Estimates>,
     /// By `Table::created_at`, the unused part of this gateway's block of each table's row IDs.

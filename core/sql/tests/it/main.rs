@@ -12,6 +12,7 @@ mod pushdown;
 mod replies;
 mod resharding;
 mod routing;
+mod routing_analysis;
 mod shard_keys;
 mod sql_text;
 mod statements;

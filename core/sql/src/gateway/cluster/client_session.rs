@@ -3,6 +3,7 @@
 //! the temporary relations of a client that has disconnected.
 
 use crate::gateway::connections::session::Session;
+use crate::gateway::routing::{AnalyzedCall, routed_part};
 use crate::gateway::transactions::transaction::TxnStatus;
 use crate::gateway::{
     Cluster, ColumnDescription, ConstraintModes, Footprint, PreparedStatement, PreparedStatements,
@@ -49,6 +50,24 @@ impl Cluster {
     /// Looks up a prepared statement, and checks it against the current schema.
     pub fn revalidate(&mut self, session: u32, name: &str) -> SqlResult<Rc<PreparedStatement>> {
         self.gateway.with_session(session, |cx| cx.revalidate(name))
+    }
+
+    /// Analyzes the route of the query or write that `statement` is or runs, without running it.
+    /// Returns `None` if there is no such part. The error says why the analysis could not read it.
+    pub fn analyze_call(
+        &mut self,
+        session: u32,
+        statement: &Statement,
+    ) -> Option<Result<AnalyzedCall, String>> {
+        let catalog = Rc::clone(self.gateway.catalog());
+        if let Statement::Execute(_) | Statement::Explain(..) = statement {
+            let unexpanded = Rc::new(statement.clone());
+            return match self.gateway.with_session(session, |cx| cx.expand_execute(unexpanded)) {
+                Ok(expanded) => Some(self.gateway.analyze_call(&catalog, routed_part(&expanded)?)),
+                Err(error) => Some(Err(error.message.clone())),
+            };
+        }
+        Some(self.gateway.analyze_call(&catalog, routed_part(statement)?))
     }
 
     pub fn prepared_statements(&mut self, session: u32) -> &mut PreparedStatements {

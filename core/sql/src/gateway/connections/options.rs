@@ -3,8 +3,6 @@
 //! those, they are not undone by ROLLBACK.
 
 use super::session_commands::on_off;
-use crate::gateway::SessionContext;
-use crate::gateway::queries::read::QueryExecution;
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_sql_query::distributed_planner::{JoinStrategy, Rewrites};
@@ -12,14 +10,10 @@ use shardlab_sql_query::variables::OPTION_NAMES;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, parse_boolean};
 
-/// The error message for a statement that `SET scatter = off` rejects.
-pub const SCATTER_DISABLED_MESSAGE: &str =
-    "statement would read from all shards, but scatter is off";
-
 /// The options of one session. Flags are named so that `false` is their default.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SessionOptions {
-    /// Reject statements that read from all shards.
+    /// Reject statements that the routing analysis classifies as scatters.
     pub(crate) rejects_scatter: bool,
     /// Read from leaders even if the cluster allows stale reads from followers.
     pub(crate) leader_reads: bool,
@@ -82,21 +76,5 @@ impl SessionOptions {
             _ => return Err(unrecognized_option(name, &OPTION_NAMES)),
         }
         Ok(())
-    }
-}
-
-impl SessionContext<'_> {
-    /// Enforces `SET scatter = off` before any request is sent. Returns whether the plan scatters.
-    pub(crate) fn check_scatter(&self, read: &QueryExecution) -> SqlResult<bool> {
-        let scatters = read.distributed_plan().scatters(&self.gateway.catalog);
-        if scatters && self.session.options.rejects_scatter {
-            let hint = "filter on the shard key, create a GLOBAL index, or SET scatter = on";
-            return Err(SqlError::new(
-                SqlState::ProhibitedSqlStatementAttempted,
-                SCATTER_DISABLED_MESSAGE,
-            )
-            .hint(hint));
-        }
-        Ok(scatters)
     }
 }

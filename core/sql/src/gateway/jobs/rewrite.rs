@@ -17,6 +17,8 @@ use crate::metadata::{JobPhase, ScanPurpose, StepRequest};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::storage::row_id;
+use shardlab_sql_syntax::ast::Query;
+use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlResult, SqlState};
 
@@ -45,7 +47,9 @@ impl JobRunner {
             cx.session.txn.set_snapshot(cx.gateway.oracle_time);
             cx.session.trace.snapshot = Some(cx.session.txn.snapshot);
             cx.session.trace.catalog_version = attempt.base.version;
-            return cx.plan_source_query(query, Continuation::FillTable);
+            let read = cx.plan_source_query(query, Continuation::FillTable)?;
+            cx.check_scatter(&Statement::Query(Query::clone(query)))?;
+            return Ok(read);
         }
         if let Some(table) = attempt.edit.unread.first() {
             self.step.inputs.tables.insert(table.created_at, Vec::new());
