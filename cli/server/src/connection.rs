@@ -12,7 +12,9 @@
 
 use crate::engine::{Engine, wait_for, yield_once};
 use crate::extended::Portal;
+use crate::grouping::{TransactionMode, Transactions};
 use crate::interrupt::has_passed;
+use crate::recorder::Recorder;
 use crate::response::{error_response, protocol_error, suggest_recording, unsupported};
 use crate::transaction::Transaction;
 use crate::transport::{Transport, is_cancelable};
@@ -63,6 +65,8 @@ pub(crate) struct Connection<'e> {
     /// Encoded messages that have not yet been handed to the writer thread.
     pub(crate) output: BytesMut,
     pub(crate) transaction: Transaction,
+    /// Passes the calls to the report, grouped into transactions.
+    pub(crate) grouping: Transactions<Recorder<'e>>,
     /// The open portals by name. The unnamed portal has the empty name.
     pub(crate) portals: BTreeMap<String, Portal>,
     /// The SQL text that the position of an error refers to.
@@ -84,6 +88,7 @@ impl<'e> Connection<'e> {
             message_number: 0,
             output: BytesMut::new(),
             transaction: Transaction::default(),
+            grouping: Transactions::new(TransactionMode::Server, Recorder::new(engine)),
             portals: BTreeMap::new(),
             source: Rc::default(),
             reported_variables: None,
@@ -96,7 +101,7 @@ impl<'e> Connection<'e> {
     /// transaction.
     pub(crate) async fn serve(mut self) {
         let result = self.handle_requests().await;
-        self.end_transaction();
+        self.end_transaction(/* is_commit */ false);
         self.cluster().close_session(self.id);
         if let Err(error) = result {
             self.send(&error_response("FATAL", &error, ""));
@@ -283,6 +288,13 @@ impl<'e> Connection<'e> {
                 self.send(&ParameterStatus::new(name.into(), value.into()));
             }
         }
+    }
+}
+
+impl Drop for Connection<'_> {
+    /// Records the transaction of a client that is still connected when the server stops.
+    fn drop(&mut self) {
+        self.end_transaction(/* is_commit */ false);
     }
 }
 

@@ -21,7 +21,7 @@ const MAX_COPY_BYTES: usize = 256 << 20;
 const END_MARKER: &str = "\\.";
 
 /// Builds the INSERT that loads the CSV in `text` into the table of the COPY.
-fn insert(copy: &CopyIn, text: String) -> Statement {
+pub(crate) fn insert(copy: &CopyIn, text: String) -> Statement {
     let data = CopyData { text, has_header: copy.options.has_header };
     Statement::Insert(Insert::from_copy(copy.table.clone(), copy.columns.clone(), data))
 }

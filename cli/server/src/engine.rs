@@ -8,12 +8,12 @@
 //! For example, if session 2 updates a row that session 1 has locked, session 2 is suspended while
 //! session 1 goes on to commit. The next retry finishes the update, and session 2 sends the reply.
 
-use crate::Report;
 use crate::connection::Connection;
 use crate::interrupt::{self, Interrupt, has_passed};
 use shardlab_base::Time;
 use shardlab_sql::gateway::Resumed;
 use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::routing::Tally;
 use shardlab_sql::{Cluster, Progress, Reply, SqlError, SqlResult, SqlState};
 use std::cell::RefMut;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ const CLOCK_EPOCH: Duration = Duration::from_secs(1_767_225_600);
 /// The cluster and the report, which all connections share.
 pub(crate) struct Engine {
     pub(crate) cluster: Cluster,
-    pub(crate) report: Report,
+    pub(crate) report: Tally,
     /// The results of statements that finished after waiting, by session, until their connections
     /// collect them.
     resumed: BTreeMap<u32, SqlResult<Reply>>,
@@ -42,7 +42,7 @@ impl Engine {
         interrupt::install(&mut cluster);
         Self {
             cluster,
-            report: Report::default(),
+            report: Tally::default(),
             resumed: BTreeMap::new(),
             blocked: BTreeMap::new(),
         }

@@ -12,12 +12,13 @@
 //! - `connection` dispatches it, and handles simple queries. `extended` handles prepared
 //!   statements, with `cursors` for the portals that DECLARE opens. Both protocols use
 //!   `driver_queries` to replace the catalog queries that drivers send.
-//! - `transaction` manages the transaction block around each statement, passes COPY to `copy`, and
-//!   records the statement in the `report`.
+//! - `transaction` manages the transaction block around each statement, and passes COPY to
+//!   `copy`.
 //! - `engine` runs the statement on the cluster, where `interrupt` can end it early.
+//! - `recorder` classifies the statement for the `report`, and `grouping` finds its transaction.
 //! - `response` buffers the reply, whose values are encoded by `types`, `binary` and `numeric`.
 //!
-//! `wire` offers parts of the protocol to the proxy of `shardlab record`.
+//! `grouping` and `wire`, which has parts of the protocol, also serve the proxy of `shardlab record`.
 //!
 //! The modules share these terms:
 //!
@@ -26,7 +27,7 @@
 //!   opened it with BEGIN, and *implicit* if the server opened it.
 //! - A *pipeline* is a sequence of extended protocol messages that ends with Sync.
 //! - A *batch* is one simple query, which may contain several statements, or one pipeline.
-//! - A statement *scatters* if its plan reads every shard.
+//! - A *call* is one execution of a query or a write.
 
 mod binary;
 mod connection;
@@ -35,8 +36,10 @@ mod cursors;
 mod driver_queries;
 mod engine;
 mod extended;
+pub mod grouping;
 mod interrupt;
 mod numeric;
+mod recorder;
 mod report;
 mod response;
 mod transaction;
@@ -44,11 +47,10 @@ mod transport;
 mod types;
 pub mod wire;
 
-pub use report::Report;
-
 use connection::Connection;
 use engine::Engine;
 use shardlab_sql::Cluster;
+use shardlab_sql::routing::Tally;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::cell::RefCell;
 use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
@@ -119,7 +121,7 @@ impl Server {
     /// Serves clients until the server is stopped, and returns the report. The calling thread
     /// becomes the engine's thread.
     #[must_use]
-    pub fn run(self, cluster: Cluster) -> Report {
+    pub fn run(self, cluster: Cluster) -> Tally {
         let (sender, accepted) = mpsc::channel();
         let engine_thread = thread::current();
         thread::spawn(move || transport::accept(&self.listener, &sender, &engine_thread));

@@ -1,5 +1,5 @@
-//! Runs a client's statements in explicit and implicit transaction blocks, and records them in the
-//! report.
+//! Runs a client's statements in explicit and implicit transaction blocks, and passes them to the
+//! `recorder`.
 //!
 //! In PostgreSQL, the statements of a batch are atomic even without BEGIN. The server achieves this
 //! by opening an implicit block, which it commits at the end of the batch. For example, if a query
@@ -14,13 +14,11 @@
 
 use crate::connection::Connection;
 use crate::cursors::cursor_command;
-use crate::engine::Engine;
-use crate::report::{ReportCommand, TransactionLog};
+use crate::recorder::has_route;
+use crate::report::ReportCommand;
 use crate::response::unsupported;
-use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::BlockStatus;
 use shardlab_sql::parse::cursor::CursorCommand;
-use shardlab_sql::parse::scanner::scan;
 use shardlab_sql::parse::statement::{
     SessionCommand, Statement, TransactionControl as Control, TransactionModes,
 };
@@ -35,7 +33,6 @@ pub(crate) struct Transaction {
     is_implicit: bool,
     /// DDL has committed part of the block, so ROLLBACK can no longer undo all of it.
     has_committed_ddl: bool,
-    log: TransactionLog,
 }
 
 /// Whether the statement has effects that a rollback cannot undo.
@@ -67,6 +64,10 @@ impl Connection<'_> {
         self.cluster().block_status(self.id)
     }
 
+    fn is_in_explicit_block(&self) -> bool {
+        self.block().is_some() && !self.transaction.is_implicit
+    }
+
     pub(crate) fn check_block_not_failed(&self) -> SqlResult<()> {
         if self.block().is_some_and(|block| block.has_failed) {
             let message = "cannot use a portal in an aborted transaction";
@@ -78,7 +79,7 @@ impl Connection<'_> {
     /// Objects to a statement that is useless outside a block, unless the client has opened one. As
     /// in PostgreSQL, the implicit block of a pipeline does not count.
     pub(crate) fn check_explicit_block(&mut self, statement: &Statement) -> SqlResult<()> {
-        if self.block().is_some() && !self.transaction.is_implicit {
+        if self.is_in_explicit_block() {
             return Ok(());
         }
         let objection = |command: &str| {
@@ -107,7 +108,7 @@ impl Connection<'_> {
         is_batched: bool,
     ) -> SqlResult<Reply> {
         if let Some(command) = ReportCommand::of(statement) {
-            return Ok(self.engine.borrow_mut().report.run(command));
+            return Ok(command.run(&mut self.engine.borrow_mut().report));
         }
         self.check_names_no_portal(statement)?;
         if is_batched && self.block().is_none() && joins_implicit_block(statement) {
@@ -120,14 +121,16 @@ impl Connection<'_> {
             Statement::CopyIn(copy) => self.copy_in(copy).await,
             _ => self.run_on_cluster(statement).await,
         };
-        if let Ok(reply) = &result {
+        if result.is_ok() {
             // Within a block, only a change of the schema commits by itself.
             let has_committed = statement.changes_schema() || self.block().is_none();
             self.batch_has_ddl |= has_committed && is_irreversible(statement);
-            self.record(statement, text, reply);
+        }
+        if result.as_ref().err().is_none_or(has_route) {
+            self.record_call(statement, text);
         }
         if self.block().is_none() {
-            self.end_transaction();
+            self.end_transaction(!matches!(statement, Statement::Transaction(Control::Rollback)));
         }
         result.map_err(|error| self.record_error(text, error))
     }
@@ -139,6 +142,9 @@ impl Connection<'_> {
     /// Runs a transaction control statement that the client sent. BEGIN inside an implicit block
     /// makes that block explicit, so the statements before it become part of the transaction.
     async fn run_client_control(&mut self, control: &Control) -> SqlResult<Reply> {
+        if matches!(control, Control::Begin(_)) && !self.is_in_explicit_block() {
+            self.grouping.mode = self.transaction_mode()?;
+        }
         match control {
             Control::Begin(modes) if self.transaction.is_implicit => {
                 self.control(Control::Set(*modes)).await?;
@@ -152,6 +158,7 @@ impl Connection<'_> {
         }
         let was_in_block = self.block().is_some();
         let reply = self.control(control.clone()).await?;
+        self.record_control(control);
         // Portals end with their block, even if the same batch goes on to open another.
         if was_in_block && self.block().is_none() {
             self.portals.clear();
@@ -196,13 +203,17 @@ impl Connection<'_> {
         let variables = Rc::clone(self.cluster().variables(self.id));
         let constraint_modes = self.cluster().constraint_modes(self.id).clone();
         let mut result = self.control(Control::Commit).await;
-        self.record_transaction();
+        // In a test's wrapper, the calls so far are still those of separate transactions.
+        self.grouping.end(/* is_commit */ false);
         if result.is_ok() {
             result = self.run_with_timeouts(statement, timeouts).await;
             // Even if the DDL has failed, any writes before it are now beyond a rollback.
             self.transaction.has_committed_ddl |= has_writes || result.is_ok();
         }
         self.control(Control::Begin(block.modes)).await?;
+        if self.is_in_explicit_block() {
+            self.grouping.begin();
+        }
         *self.cluster().variables(self.id) = variables;
         *self.cluster().constraint_modes(self.id) = constraint_modes;
         result
@@ -214,69 +225,14 @@ impl Connection<'_> {
             return Ok(());
         }
         let result = self.control(Control::Commit).await;
-        self.end_transaction();
+        self.end_transaction(/* is_commit */ true);
         result.map(drop)
     }
 
     /// Adds the transaction to the report and resets the bookkeeping. This neither commits nor
-    /// rolls back anything.
-    pub(crate) fn end_transaction(&mut self) {
-        self.record_transaction();
+    /// rolls back anything. `is_commit` says whether the client asked for a commit.
+    pub(crate) fn end_transaction(&mut self, is_commit: bool) {
+        self.grouping.end(is_commit);
         self.transaction = Transaction::default();
     }
-
-    fn record_transaction(&mut self) {
-        let Engine { cluster, report, .. } = &mut *self.engine.borrow_mut();
-        report
-            .add_transaction(std::mem::take(&mut self.transaction.log), cluster.footprint(self.id));
-    }
-
-    /// Adds a successful query or write to the report. An EXECUTE is recorded under the text of its
-    /// prepared statement.
-    fn record(&mut self, statement: &Statement, text: &str, reply: &Reply) {
-        let Engine { cluster, report, .. } = &mut *self.engine.borrow_mut();
-        let prepared = match statement {
-            Statement::Query(_)
-            | Statement::Insert(_)
-            | Statement::Update(_)
-            | Statement::Delete(_)
-            | Statement::CopyIn(_) => None,
-            Statement::Execute(execute) => {
-                cluster.prepared_statements(self.id).get(&execute.name.text).ok()
-            }
-            _ => return,
-        };
-        let text = prepared.as_ref().map_or(text, |prepared| &prepared.text);
-        let shards = cluster.footprint(self.id).statement.len();
-        report.add_statement(&mut self.transaction.log, text, shards, reply.traffic.scatters);
-    }
-
-    /// Adds the statement to the report if the error is a refusal. Returns the error to send to the
-    /// client, which is replaced with a clearer one if the statement reads a system catalog.
-    pub(crate) fn record_error(&self, text: &str, mut error: SqlError) -> SqlError {
-        // These SQLSTATE classes mean an unsupported feature (0A), an invalid schema name (3F), and
-        // a syntax error or access rule violation (42).
-        if matches!(&error.state.code()[..2], "0A" | "3F" | "42") {
-            if reads_system_catalog(text, self.cluster().gateway().catalog()) {
-                let hint = "use SHOW TABLES and SHOW COLUMNS FROM name instead of \\dt and \\d";
-                error = unsupported("querying the system catalogs").hint(hint);
-            }
-            self.engine.borrow_mut().report.add_refusal(text, &error);
-        }
-        error
-    }
-}
-
-/// Whether FROM or JOIN is followed by `information_schema` or a name that starts with `pg_`, other
-/// than a relation of the user's, such as `pg_search_documents`. This looks only at tokens, so it
-/// also works for text that the parser rejects.
-fn reads_system_catalog(text: &str, catalog: &Catalog) -> bool {
-    let is_catalog = |name: String| {
-        (name.starts_with("pg_") || name == "information_schema")
-            && catalog.relation_kind(&name).is_none()
-    };
-    let mut pairs = scan(text).zip(scan(text).skip(1));
-    pairs.any(|(keyword, next)| {
-        keyword.is_any(&["from", "join"]) && next.name().is_some_and(is_catalog)
-    })
 }

@@ -64,9 +64,11 @@ fn pgbench() {
         having sum(delta) = (select sum(abalance) from pgbench_accounts) \
         and sum(delta) = (select sum(bbalance) from pgbench_branches)";
     assert_eq!(server.connect().run(audit), "300, SELECT 1, idle");
-    let report = server.stop();
-    let (statements, transactions) = report.split_once("Transactions that write").unwrap();
-    assert!(!statements.contains("UPDATE") && transactions.contains("UPDATE"), "{report}");
+    let report = server.connect().report();
+    let mut updates = report.iter().filter(|row| row.contains("UPDATE")).peekable();
+    assert!(updates.peek().is_some(), "{report:?}");
+    assert!(updates.all(|row| row.starts_with("cross-shard-write")), "{report:?}");
+    server.stop();
 }
 
 #[test]

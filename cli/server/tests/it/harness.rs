@@ -19,10 +19,15 @@ pub(crate) struct TestServer {
 impl TestServer {
     /// Has four shards, and a table `t` with the IDs 1 to 20.
     pub(crate) fn start() -> Self {
+        Self::with_shards(4)
+    }
+
+    /// Like `start`, but with this many shards.
+    pub(crate) fn with_shards(shards: usize) -> Self {
         let server = Server::bind("127.0.0.1:0").unwrap();
         let (address, stop) = (server.address(), server.stop_flag());
         let thread = thread::spawn(move || {
-            let mut cluster = Cluster::new(Settings { shards: 4, ..Settings::default() });
+            let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
             cluster.run("create table t (id int primary key, n int)").unwrap();
             cluster.run("insert into t select i, 0 from generate_series(1, 20) i").unwrap();
             server.run(cluster).to_string()
@@ -57,6 +62,18 @@ pub(crate) fn query(sql: &str) -> Vec<u8> {
     frame("Q", format!("{sql}\0").as_bytes())
 }
 
+/// The first `count` values in the body of a DataRow, none of which may be NULL.
+fn leading_values(body: &[u8], count: usize) -> Vec<String> {
+    let mut rest = &body[size_of::<u16>()..];
+    let next_value = |_| {
+        let (length, tail) = rest.split_first_chunk().unwrap();
+        let (value, tail) = tail.split_at(u32::from_be_bytes(*length) as usize);
+        rest = tail;
+        String::from_utf8_lossy(value).into_owned()
+    };
+    (0..count).map(next_value).collect()
+}
+
 /// A message from the server, without its length prefix.
 struct BackendMessage {
     tag: u8,
@@ -84,6 +101,18 @@ impl Client {
 
     pub(crate) fn run(&mut self, sql: &str) -> String {
         self.exchange(&query(sql))
+    }
+
+    /// The kind, the number of calls and the text of each row of `SHOW shardlab.report`.
+    pub(crate) fn report(&mut self) -> Vec<String> {
+        self.send(&query("show shardlab.report"));
+        let mut rows = Vec::new();
+        while let Some(message) = self.read_message().filter(|message| message.tag != b'Z') {
+            if message.tag == b'D' {
+                rows.push(leading_values(&message.body, 3).join(" | "));
+            }
+        }
+        rows
     }
 
     /// Lists single-column rows, command tags and SQLSTATEs, up to the connection's next state.

@@ -5,4 +5,5 @@ mod cursors;
 mod harness;
 mod hostile;
 mod protocol;
+mod report;
 mod startup_statements;

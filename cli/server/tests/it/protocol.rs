@@ -10,7 +10,7 @@ const LOCK_ROW: &str = "begin; update t set n = n + 1 where id = 1";
 const LOCKED: &str = "BEGIN, UPDATE 1, in block";
 
 /// Parse, Bind with one binary argument, and Execute.
-fn extended(sql: &str, argument: &[u8], max_rows: u8) -> Vec<u8> {
+pub(crate) fn extended(sql: &str, argument: &[u8], max_rows: u8) -> Vec<u8> {
     let length = (argument.len() as u32).to_be_bytes();
     let bind = [&[0, 0, 0, 1, 0, 1, 0, 1][..], &length, argument, &[0, 0]].concat();
     let parse = frame("P", format!("\0{sql}\0\0\0").as_bytes());
@@ -230,37 +230,6 @@ fn a_later_query_neither_clears_nor_receives_a_cancel_request() {
     assert_eq!(server.open().exchange(&cancel), "closed");
     assert_eq!(client.exchange(&count), "20, SELECT 1, idle");
     server.stop();
-}
-
-#[test]
-fn the_report_groups_statements() {
-    let server = TestServer::start();
-    let mut client = server.connect();
-    client.run("select id from t where n = 1");
-    client.run("select id from t  where n = 2;");
-    client.run("select n from t where id = 1");
-    client.run(
-        &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]
-            .map(|id| format!("delete from t where id = {id};"))
-            .concat(),
-    );
-    client.run("copy t to stdout");
-    let expected = "\
-Statements that scatter to all shards: 2 of 16
-  2 calls, up to 4 shards
-    select id from t where n = $1
-Other statements that touch several shards: 0 of 16
-Transactions that write to several shards: 1 of 4
-  1 call, up to 4 shards
-    delete from t where id = $1
-Other transactions that touch several shards: 2 of 4
-  2 calls, up to 4 shards
-    select id from t where n = $1
-Refused statements: 1 of 16
-  1 call, COPY TO is not supported (SQLSTATE 0A000)
-    copy t to stdout
-";
-    assert_eq!(server.stop(), expected);
 }
 
 #[test]

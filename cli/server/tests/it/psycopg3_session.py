@@ -57,7 +57,7 @@ with db.transaction():
     except psycopg.errors.UniqueViolation:
         pass
 report = db.execute("show shardlab.report", binary=True).fetchall()
-assert [row[:2] for row in report] == [("cross-shard write", 1)], report
+assert [row[:2] for row in report] == [("cross-shard-write", 1)], report
 assert db.execute("select sum(n) from t where id = any(%s)", [[1, 9]], prepare=True).fetchone() == (10,)
 for binary in [False, True]:
     assert db.execute("select from t", binary=binary).pgresult.ntuples == 20
