@@ -222,12 +222,20 @@ impl<'a> Router<'a> {
             let target = AccessColumn { access: position, column };
             let filters = shape.join_filters.iter().filter(|filter| filter.target == target);
             let mut sources = filters.map(|filter| filter.source.access);
-            let source = sources.find(|&source| is_narrow(shape, reaches, source))?;
+            let source = sources.find(|&source| {
+                is_narrow(shape, reaches, source)
+                    && self.can_supply(&shape.accesses[source], access)
+            })?;
             is_one_key &= self.is_one_row(shape, reaches, source);
             last_source = Some(source);
         }
         let keys = if is_one_key { Keys::One } else { Keys::Several };
         Some(Supply { source: last_source?, keys })
+    }
+
+    /// Whether the target can use the rows of `source` to narrow the shards of `access`.
+    fn can_supply(&self, source: &Access, access: &Access) -> bool {
+        self.abilities.looks_up_across_subqueries || source.subquery == access.subquery
     }
 
     /// Whether an access yields at most one row, because it fixes a unique key.

@@ -80,12 +80,13 @@ impl Walker<'_> {
             }
             // The subquery records its own conditions, which may also filter the outer tables.
             ExprKind::Exists(query) => {
-                let _output_columns = walker.query(query)?;
+                let _output_columns = walker.expression_query(query)?;
                 Ok(Vec::new())
             }
             // Planners turn NOT EXISTS into a join, into which the outer values pass.
             ExprKind::Not(operand) if let ExprKind::Exists(query) = &operand.kind => {
-                let _output_columns = walker.preserving_rows(|walker| walker.query(query))?;
+                let _output_columns =
+                    walker.preserving_rows(|walker| walker.expression_query(query))?;
                 Ok(Vec::new())
             }
             _ => walker.other_condition(condition),
@@ -184,7 +185,7 @@ impl Walker<'_> {
             return Ok(Vec::new());
         }
         let fields = self.operand_fields(left)?;
-        let columns = self.query(query)?;
+        let columns = self.expression_query(query)?;
         Ok(equate_fields(&fields, &column_terms(&columns)))
     }
 

@@ -30,6 +30,8 @@ struct Expansion {
     outer_scopes: usize,
     /// The value of `Classes::first_filtered` at the declaration.
     first_filtered: usize,
+    /// The accesses of the declaration, other than those in its own subqueries.
+    accesses: Vec<usize>,
 }
 
 impl Walker<'_> {
@@ -42,12 +44,17 @@ impl Walker<'_> {
             self.declare_cte(cte, Vec::new(), /* expansion */ None);
         }
         for cte in ctes {
+            let first_access = self.classes.shape.accesses.len();
             let columns = self.cte_body(cte)?;
+            let accesses = &self.classes.shape.accesses;
+            let is_own = |&access: &usize| accesses[access].subquery == self.subquery;
+            let accesses = (first_access..accesses.len()).filter(is_own).collect();
             let expansion = match cte.body {
                 CteBody::Query(_) => Some(Expansion {
                     definition: cte.clone(),
                     outer_scopes: self.scopes.len() - 1,
                     first_filtered: self.classes.first_filtered,
+                    accesses,
                 }),
                 CteBody::Write(_) => {
                     // The rest of the statement must not filter the write. This also shields the
@@ -67,7 +74,13 @@ impl Walker<'_> {
         let was_referenced = replace(&mut cte.is_referenced, true);
         let expansion = match &cte.expansion {
             Some(expansion) if was_referenced => expansion.clone(),
-            _ => return Ok(cte.source.columns.clone()),
+            expansion => {
+                // The query of the CTE is read in the subquery that refers to it.
+                for &access in expansion.iter().flat_map(|expansion| &expansion.accesses) {
+                    self.classes.shape.accesses[access].subquery = self.subquery;
+                }
+                return Ok(cte.source.columns.clone());
+            }
         };
         // The body cannot see the names that were declared after it.
         let later_ctes = self.ctes.split_off(position);

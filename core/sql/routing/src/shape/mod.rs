@@ -128,6 +128,9 @@ pub struct Access {
     pub block: usize,
     /// Numbers the innermost subquery that is used as a value; 0 outside any such subquery.
     pub scalar_subquery: usize,
+    /// Like `scalar_subquery`, but also counts IN and EXISTS. A subquery that locks rows runs before
+    /// its statement is planned, and has no number of its own.
+    pub subquery: usize,
 }
 
 /// The action that an access performs on its table.

@@ -84,8 +84,9 @@ pub(super) struct Walker<'a> {
     pub opaque_function: Option<String>,
     /// The keys of each PARTITION BY and DISTINCT ON that the current SELECT has shown so far.
     pub partitions: Vec<Vec<TermId>>,
-    /// The current values of `Access::block` and `Access::scalar_subquery`.
+    /// The current values of `Access::block`, `Access::subquery` and `Access::scalar_subquery`.
     pub block: usize,
+    pub subquery: usize,
     scalar_subquery: usize,
     /// The last number that was given to a block or to a scalar subquery.
     last_number: usize,
@@ -116,6 +117,7 @@ pub(crate) fn of_statement(
         opaque_function: None,
         partitions: Vec::new(),
         block: 0,
+        subquery: 0,
         scalar_subquery: 0,
         last_number: 0,
         correlations: Vec::new(),
@@ -231,11 +233,23 @@ impl Walker<'_> {
         replace(&mut self.block, self.last_number)
     }
 
+    /// Walks a subquery in an expression.
+    pub(super) fn expression_query(&mut self, query: &Query) -> Result<Columns> {
+        let outer = self.subquery;
+        if !query.takes_locks {
+            self.last_number += 1;
+            self.subquery = self.last_number;
+        }
+        let columns = self.query(query);
+        self.subquery = outer;
+        columns
+    }
+
     /// Walks a subquery that is used as a value. Its conditions do not filter the outer tables.
     pub(super) fn scalar_query(&mut self, query: &Query) -> Result<Columns> {
         self.last_number += 1;
         let outer = replace(&mut self.scalar_subquery, self.last_number);
-        let columns = self.preserving_rows(|walker| walker.query(query));
+        let columns = self.preserving_rows(|walker| walker.expression_query(query));
         self.scalar_subquery = outer;
         columns
     }
@@ -282,6 +296,7 @@ impl Walker<'_> {
             table,
             operation,
             block: self.block,
+            subquery: self.subquery,
             scalar_subquery: self.scalar_subquery,
             ..Access::default()
         });
