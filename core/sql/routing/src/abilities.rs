@@ -38,6 +38,9 @@ pub struct Abilities {
     pub scatters_writes: bool,
     /// Whether FOR UPDATE and FOR SHARE work on several shards at once.
     pub locks_across_shards: bool,
+    /// Whether a row of a reference table is locked on the first shard, as a foreign key check or
+    /// FOR UPDATE requires. Otherwise the local copy serves.
+    pub locks_copies_on_first_shard: bool,
     /// Whether an INSERT may name a conflict target, other than on a reference table.
     pub has_upserts: bool,
 }
@@ -100,6 +103,7 @@ impl Abilities {
         checks_constraints_across_shards: true,
         scatters_writes: true,
         locks_across_shards: true,
+        locks_copies_on_first_shard: true,
         has_upserts: true,
     };
 
@@ -119,6 +123,7 @@ impl Abilities {
         checks_constraints_across_shards: false,
         scatters_writes: true,
         locks_across_shards: true,
+        locks_copies_on_first_shard: false,
         has_upserts: false,
     };
 
@@ -138,6 +143,7 @@ impl Abilities {
         checks_constraints_across_shards: false,
         scatters_writes: true,
         locks_across_shards: false,
+        locks_copies_on_first_shard: false,
         has_upserts: true,
     };
 
@@ -157,6 +163,7 @@ impl Abilities {
         checks_constraints_across_shards: false,
         scatters_writes: true,
         locks_across_shards: true,
+        locks_copies_on_first_shard: false,
         has_upserts: true,
     };
 
@@ -177,6 +184,7 @@ impl Abilities {
         checks_constraints_across_shards: true,
         scatters_writes: true,
         locks_across_shards: true,
+        locks_copies_on_first_shard: false,
         has_upserts: true,
     };
 
@@ -196,6 +204,7 @@ impl Abilities {
         checks_constraints_across_shards: false,
         scatters_writes: true,
         locks_across_shards: true,
+        locks_copies_on_first_shard: false,
         has_upserts: true,
     };
 
@@ -216,6 +225,7 @@ impl Abilities {
         checks_constraints_across_shards: false,
         scatters_writes: false,
         locks_across_shards: true,
+        locks_copies_on_first_shard: false,
         has_upserts: true,
     };
 
@@ -235,6 +245,7 @@ impl Abilities {
         checks_constraints_across_shards: false,
         scatters_writes: false,
         locks_across_shards: true,
+        locks_copies_on_first_shard: false,
         has_upserts: true,
     };
 

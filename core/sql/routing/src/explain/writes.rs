@@ -2,7 +2,7 @@
 
 use super::{Explainer, Finding};
 use crate::shape::{Access, Operation};
-use crate::{KeyUpdates, Refusal, Route, SideEffect, SideEffectKind};
+use crate::{KeyUpdates, Refusal, Route, SideEffect, SideEffectKind, TableLayout};
 use alloc::{format, string::String, vec::Vec};
 
 impl Explainer<'_> {
@@ -88,6 +88,10 @@ impl Explainer<'_> {
                     "Add {} to the constraint, if it is enough for the values to differ within one {0}.",
                     self.key(access)
                 ),
+            ),
+            SideEffectKind::CheckParent(parent) if *self.router.layout.table(*parent) == TableLayout::Reference => (
+                format!("The foreign key from {table} locks a row of {} on the first shard.", other(parent)),
+                "Accept the further request, or drop the foreign key if those rows are never deleted.".into(),
             ),
             SideEffectKind::CheckParent(parent) => (
                 format!(

@@ -42,6 +42,11 @@ impl<'a> Router<'a> {
     fn own_reach(&self, shape: &Shape, access: &Access) -> Reach {
         let sharding = match self.layout.table(access.table) {
             TableLayout::Unsharded => return Reach::FirstShard,
+            TableLayout::Reference
+                if shape.locks_rows && self.abilities.locks_copies_on_first_shard =>
+            {
+                return Reach::FirstShard;
+            }
             TableLayout::Reference => return Reach::AnyShard,
             TableLayout::Sharded(sharding) => sharding,
         };

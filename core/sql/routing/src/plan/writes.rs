@@ -140,9 +140,11 @@ impl Router<'_> {
         let foreign_keys = self.table(access).foreign_keys.iter();
         foreign_keys
             .filter(move |foreign_key| is_set(&foreign_key.columns))
-            .filter(|foreign_key| {
-                *self.layout.table(foreign_key.parent) != TableLayout::Reference
-                    && !self.is_local_reference(access.table, foreign_key)
+            .filter(|foreign_key| match self.layout.table(foreign_key.parent) {
+                TableLayout::Reference => {
+                    self.abilities.locks_copies_on_first_shard && self.sharding(access).is_some()
+                }
+                _ => !self.is_local_reference(access.table, foreign_key),
             })
             .map(|foreign_key| SideEffectKind::CheckParent(foreign_key.parent))
     }
