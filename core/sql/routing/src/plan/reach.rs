@@ -198,7 +198,9 @@ impl<'a> Router<'a> {
                 Reach::Join { source, keys }
             });
         }
-        if self.abilities.global_indexes == GlobalIndexes::LookupTables {
+        if self.abilities.global_indexes == GlobalIndexes::LookupTables
+            || self.abilities.has_only_direct_lookups
+        {
             return None;
         }
         self.searchable_indexes(access, sharding).find_map(|index| {
@@ -240,7 +242,18 @@ impl<'a> Router<'a> {
 
     /// Whether the target can use the rows of `source` to narrow the shards of `access`.
     fn can_supply(&self, source: &Access, access: &Access) -> bool {
-        self.abilities.looks_up_across_subqueries || source.subquery == access.subquery
+        if !self.abilities.has_only_direct_lookups {
+            return true;
+        }
+        let is_same_block = source.block == access.block;
+        if self.are_joined_on_keys(source, access) {
+            // A correlated subquery runs on the shards of its outer rows, but does not choose them.
+            return source.subquery == access.subquery
+                || (is_same_block && source.subquery < access.subquery);
+        }
+        source.subquery == access.subquery
+            && access.operation == Operation::Read
+            && (is_same_block || !access.is_grouped)
     }
 
     /// Whether an access yields at most one row, because it fixes a unique key.

@@ -145,7 +145,11 @@ impl Walker<'_> {
     }
 
     fn select(&mut self, select: &Select) -> Result<Columns> {
+        let first_access = self.classes.shape.accesses.len();
         self.filtered_tables(&select.from, select.filter.as_ref())?;
+        for access in &mut self.classes.shape.accesses[first_access..] {
+            access.is_grouped |= select.distinct || !select.group_by.is_empty();
+        }
         self.visit(select.group_by.iter().chain(&select.having))?;
         if !select.distinct_on.is_empty() {
             let keys = self.terms(&select.distinct_on)?;
@@ -295,6 +299,7 @@ impl Walker<'_> {
         // the empty name, which no qualifier matches.
         let (name, columns) = match &table.kind {
             TableRefKind::Named(name) => (name.text.as_str(), self.named_relation(name)?),
+            TableRefKind::Subquery(query) if table.lateral => ("", self.expression_query(query)?),
             TableRefKind::Subquery(query) => ("", self.query(query)?),
             TableRefKind::Functions { calls, .. } => ("", self.table_functions(calls, alias)?),
             TableRefKind::JsonRecords(records) => {

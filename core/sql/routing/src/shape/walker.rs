@@ -233,7 +233,7 @@ impl Walker<'_> {
         replace(&mut self.block, self.last_number)
     }
 
-    /// Walks a subquery in an expression.
+    /// Walks a subquery in an expression, or a lateral one.
     pub(super) fn expression_query(&mut self, query: &Query) -> Result<Columns> {
         let outer = self.subquery;
         if !query.takes_locks {
