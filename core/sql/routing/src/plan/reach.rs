@@ -106,7 +106,8 @@ impl<'a> Router<'a> {
     fn knows_value(&self, shape: &Shape, access: &Access, column: usize) -> bool {
         let Some(class) = access.class_of(column) else { return false };
         let binding = &shape.classes[class];
-        if *binding == Binding::Free {
+        let is_hidden = !self.abilities.filters_full_joins && access.fully_joined.contains(&column);
+        if *binding == Binding::Free || is_hidden {
             return false;
         }
         if self.abilities.joins != Joins::OnCoordinator {

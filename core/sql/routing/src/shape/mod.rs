@@ -115,6 +115,8 @@ pub struct Access {
     pub updated: Vec<usize>,
     /// Columns that only some branches of an OR filter, as in `$1 IS NULL OR a = $1`.
     pub optional: Vec<usize>,
+    /// Columns that enter a FULL JOIN without a filter, and so can get a value only from above it.
+    pub fully_joined: Vec<usize>,
     /// Columns that an INSERT leaves to their defaults.
     pub defaulted: Vec<usize>,
     /// Columns that are NULL in every row of an INSERT, whether by default or explicitly.

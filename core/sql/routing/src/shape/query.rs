@@ -225,6 +225,9 @@ impl Walker<'_> {
     fn join(&mut self, left_start: usize, join: &Join) -> Result<()> {
         let right_start = self.sources().len();
         self.table_ref(&join.source)?;
+        if join.kind == JoinKind::Full {
+            self.mark_fully_joined(left_start);
+        }
         let left = &self.sources()[left_start..right_start];
         let right = &self.sources()[right_start..];
         let equalities: Vec<EqualTerms> = match &join.on {
@@ -248,6 +251,17 @@ impl Walker<'_> {
         }
         self.merge_sources(left_start, &equalities);
         Ok(())
+    }
+
+    /// Marks the unfiltered columns of the sources from `start` on as the operands of a FULL JOIN.
+    fn mark_fully_joined(&mut self, start: usize) {
+        let columns = self.sources()[start..].iter().flat_map(|source| &source.columns);
+        let terms: Vec<TermId> = columns.map(|column| column.term).collect();
+        for term in terms {
+            if !self.classes.is_constrained(term) {
+                self.classes.mark(term, |access| &mut access.fully_joined);
+            }
+        }
     }
 
     /// Declares the output of a USING or NATURAL join of the sources from `start` on. The `common`
