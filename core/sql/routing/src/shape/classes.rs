@@ -46,6 +46,8 @@ pub(super) struct Term {
     pub is_fenced: bool,
     /// Whether the term is certain to be NULL.
     pub is_null: bool,
+    /// Whether the term is a constant that is computed from parameters, such as `$1 + 1`.
+    pub uses_parameters: bool,
     /// See `Shape::predicates`.
     predicate: Option<usize>,
 }
@@ -146,7 +148,7 @@ impl Classes {
     /// A list records only parameters, because only they have values by which a call can be routed.
     /// A template has parameters in place of its literals, so the remaining constants are
     /// expressions such as `now()`. A list of nothing but such constants is approximated as one
-    /// constant.
+    /// constant, unless they are computed from parameters.
     pub(super) fn add_alternatives(&mut self, values: &[TermId]) -> TermId {
         if let [first, rest @ ..] = values
             && rest.iter().all(|other| other == first)
@@ -169,7 +171,13 @@ impl Classes {
             parameters.sort_unstable();
             parameters.dedup();
         }
-        self.add(if parameters.is_empty() { Binding::Constant } else { Binding::List(parameters) })
+        self.add(if !parameters.is_empty() {
+            Binding::List(parameters)
+        } else if terms().any(|term| term.uses_parameters) {
+            Binding::Computed(self.count_alternatives(values))
+        } else {
+            Binding::Constant
+        })
     }
 
     /// Like `add_alternatives`, but counts the constants. The rows of an INSERT often repeat one
@@ -177,14 +185,17 @@ impl Classes {
     pub(super) fn add_filter_values(&mut self, values: &[TermId]) -> TermId {
         let term = self.add_alternatives(values);
         if self.terms[term].binding == Binding::Constant && !values.contains(&term) {
-            let counts = values.iter().map(|&value| match self.terms[value].binding {
-                Binding::Computed(count) => count,
-                _ => 1,
-            });
-            let total = counts.fold(0, usize::saturating_add);
-            self.terms[term].binding = Binding::Computed(total);
+            self.terms[term].binding = Binding::Computed(self.count_alternatives(values));
         }
         term
+    }
+
+    fn count_alternatives(&self, values: &[TermId]) -> usize {
+        let counts = values.iter().map(|&value| match self.terms[value].binding {
+            Binding::Computed(count) => count,
+            _ => 1,
+        });
+        counts.fold(0, usize::saturating_add)
     }
 
     /// Returns a term for an output column of a set operation, given that column's term in each

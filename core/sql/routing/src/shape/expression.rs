@@ -261,7 +261,13 @@ impl Walker<'_> {
     fn computed(&mut self, operands: &[TermId]) -> TermId {
         let is_constant =
             operands.iter().all(|&operand| self.classes.terms[operand].binding.is_one_value());
-        self.classes.add(if is_constant { Binding::Constant } else { Binding::Free })
+        let uses_parameters = operands.iter().any(|&operand| {
+            let term = &self.classes.terms[operand];
+            term.uses_parameters || !term.parameters.is_empty()
+        });
+        let result = self.classes.add(if is_constant { Binding::Constant } else { Binding::Free });
+        self.classes.terms[result].uses_parameters = uses_parameters;
+        result
     }
 
     /// The term of a function call.
