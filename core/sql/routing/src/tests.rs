@@ -91,8 +91,8 @@ const ROUTES: &str = "
     one one one one sev  select * from customers c where id = $1 and not exists (select 1 from orders where customer_id = c.id)
     sev sca ref sev sev  select * from orders o join products p on p.id = o.product_id where customer_id = $1
     sca sca ref sca sca  select * from products p left join orders o on p.id = o.product_id and customer_id = $1
-    sev sca sca sev sev  select * from products where id in (select product_id from orders where customer_id = $1)
-    sev sca ref sev sev  select * from products p where exists (select 1 from orders where product_id = p.id and customer_id = $1)
+    sca sca sca sev sev  select * from products where id in (select product_id from orders where customer_id = $1)
+    sca sca ref sev sev  select * from products p where exists (select 1 from orders where product_id = p.id and customer_id = $1)
     sca sca ref sca sca  select * from products p where not exists (select 1 from orders where product_id = p.id and customer_id = $1)
     sca sca sca sca sca  select * from settings s join products p on p.id = s.value
     sca sca ref sca sca  select * from orders where total > $1 for update

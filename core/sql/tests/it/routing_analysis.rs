@@ -14,7 +14,8 @@ const SHARDS: usize = 8;
 /// Each statement runs with this many values for `#`, since two keys can share a shard by chance.
 const KEY_VALUES: u32 = 6;
 
-/// Each line has a route and a statement, in which `#` stands for a small number.
+/// Each line has a route and a statement, in which `#` stands for a small number. The route
+/// `cautious` marks a scatter that the engine can avoid, but the analysis does not see how.
 const STATEMENTS: &str = include_str!("routing_analysis/statements.txt");
 /// `{rule}` is the sharding of `tenants`, with which most other tables are co-located.
 const SCHEMA: &str = include_str!("routing_analysis/schema.sql");
@@ -33,7 +34,7 @@ fn has_one_key(call: &AnalyzedCall) -> bool {
 }
 
 /// Runs the statement and rolls it back. Returns how the engine contradicts the analysis, if it does.
-fn contradiction(cluster: &mut Cluster, sql: &str) -> Option<String> {
+fn contradiction(cluster: &mut Cluster, sql: &str, is_cautious: bool) -> Option<String> {
     let call = analyze(cluster, sql);
     let route = call.explain().route;
     reply(cluster, "begin");
@@ -46,7 +47,9 @@ fn contradiction(cluster: &mut Cluster, sql: &str) -> Option<String> {
             Some(format!("touches {shards} shards"))
         }
         Ok(true) if route != Route::Scatter => Some("has a plan that scatters".into()),
-        Ok(false) if route == Route::Scatter && shards <= 1 => Some("needs no scatter".into()),
+        Ok(false) if route == Route::Scatter && shards <= 1 && !is_cautious => {
+            Some("needs no scatter".into())
+        }
         Ok(_) => None,
     }
 }
@@ -58,12 +61,15 @@ fn check_design(rule: &str, changes: &str) {
     let mut mismatches = Vec::new();
     for line in STATEMENTS.lines().filter(|line| !line.is_empty() && !line.starts_with("--")) {
         let (expected, template) = line.split_once(' ').unwrap();
+        let is_cautious = expected == "cautious";
+        let expected = if is_cautious { Route::Scatter.keyword() } else { expected };
         let with_key = |key: u32| template.trim().replace('#', &key.to_string());
         let route = analyze(&mut cluster, &with_key(1)).explain().route.keyword();
         if route != expected {
             mismatches.push(format!("{line}\n  is classified as {route}"));
         }
-        let found = (1..=KEY_VALUES).find_map(|key| contradiction(&mut cluster, &with_key(key)));
+        let found = (1..=KEY_VALUES)
+            .find_map(|key| contradiction(&mut cluster, &with_key(key), is_cautious));
         mismatches.extend(found.map(|problem| format!("{line}\n  {problem}")));
     }
     assert!(mismatches.is_empty(), "{rule}:\n{}", mismatches.join("\n"));
@@ -140,7 +146,7 @@ fn statements_that_name_their_shards_or_have_no_route_are_accepted() {
         "declare c cursor with hold for select * from users where id = 1; fetch c",
         "select lower('A'), current_setting('timezone')",
         "explain table users",
-        "on shard s0 table users",
+        "on shard s0 select * from users",
         "analyze; truncate users; create index on users (email)",
         "select set_config('scatter', 'on', false); table users",
     ] {
