@@ -29,7 +29,11 @@ pub enum UnanalyzedReason {
     Copy,
     /// A DO block or a call through the fast-path interface.
     Procedural,
+    /// REFRESH MATERIALIZED VIEW, which runs a query that only the server has.
+    ViewRefresh,
     TooLarge,
+    /// The COMMIT of a transaction that was too long to hold back, and has been recorded in parts.
+    SplitTransaction,
     /// The text is not UTF-8, or its tokens or statements cannot be delimited reliably.
     Unreadable,
     UnknownPreparedStatement,
@@ -44,7 +48,9 @@ impl UnanalyzedReason {
         match self {
             Self::Copy => "COPY",
             Self::Procedural => "DO block or fast-path function call",
+            Self::ViewRefresh => "REFRESH MATERIALIZED VIEW",
             Self::TooLarge => "too large",
+            Self::SplitTransaction => "COMMIT of a long transaction that --savepoints has split",
             Self::Unreadable => "unknown encoding or syntax",
             Self::UnknownPreparedStatement => "unknown prepared statement",
             Self::LostTrack => "unexpected sequence of messages",

@@ -6,12 +6,13 @@
 //! Only queries and writes on the application's tables become calls. The text of every other
 //! statement is dropped, which is why `CREATE ROLE ... PASSWORD` can never reach a recording.
 
+use super::embedded::executed_statement;
 use crate::UnanalyzedReason;
 use shardlab_advisor::input::{
     Parameterized, Slot, Statement, classify, extract_residual_values, has_unbalanced_brackets,
     instantiate, is_application_query, parameterize,
 };
-use shardlab_sql::parse::scanner::{Class, Scanner, Syntax, has_phrase, scan};
+use shardlab_sql::parse::scanner::{Class, Scanner, Syntax, has_phrase, scan, starts_with_keyword};
 
 /// The estimated memory of a `Slot`, with the allocation of its text.
 const SLOT_BYTES: usize = 64;
@@ -21,7 +22,9 @@ pub(super) enum Action {
     Call(Parameterized),
     /// BEGIN, or the end of a block that starts another, as COMMIT AND CHAIN does.
     Begin,
-    End,
+    /// COMMIT or PREPARE TRANSACTION, even if the server then has to roll back.
+    Commit,
+    Rollback,
     Savepoint(String),
     Release(String),
     RollbackTo(String),
@@ -45,7 +48,8 @@ impl Action {
         if scan(sql).next().is_none() {
             return Self::Ignore;
         }
-        Self::classify(sql).unwrap_or(Self::Unanalyzed(UnanalyzedReason::Unreadable))
+        Self::classify(executed_statement(sql))
+            .unwrap_or(Self::Unanalyzed(UnanalyzedReason::Unreadable))
     }
 
     /// The estimated memory of a call. A list of short values needs far more than its text.
@@ -60,7 +64,8 @@ impl Action {
         Some(match classify(sql, Syntax::Postgres)? {
             Statement::Query(query) => Self::of_query(query),
             Statement::Begin => Self::Begin,
-            Statement::End => Self::End,
+            Statement::End if starts_with_keyword(sql, &["rollback", "abort"]) => Self::Rollback,
+            Statement::End => Self::Commit,
             Statement::Prepare { name, query } => {
                 Self::Prepare { name: last_name(scan(name))?, query: query.into() }
             }
@@ -93,6 +98,7 @@ impl Action {
             "deallocate" => Self::Deallocate(last_name(tokens)?),
             "copy" => Self::Unanalyzed(UnanalyzedReason::Copy),
             "do" => Self::Unanalyzed(UnanalyzedReason::Procedural),
+            "refresh" => Self::Unanalyzed(UnanalyzedReason::ViewRefresh),
             "table" => {
                 Self::of_query(&format!("{}select * from{}", &sql[..command.start], tokens.rest()))
             }
@@ -143,19 +149,6 @@ pub(super) fn arguments(slots: &[Slot], parameters: &[String]) -> Option<Vec<Str
         }
     };
     slots.iter().map(argument).collect()
-}
-
-/// Whether the scanner may disagree with the server about where the strings are, and so take a
-/// value for a name.
-///
-/// The server may read a backslash differently: it reports a change of `standard_conforming_strings`
-/// only at the end of a pipeline, and in Shift JIS that byte can be a part of a character. The
-/// scanner then finds an open quote, or a backslash outside any string, and valid SQL has neither.
-/// A backtick quotes a name for the scanner, but is an operator for the server.
-pub(super) fn has_misread_quotes(sql: &str) -> bool {
-    sql.contains(['\\', '`'])
-        && scan(sql)
-            .any(|token| token.class == Class::Unterminated || token.text.starts_with(['\\', '`']))
 }
 
 /// Splits the text of a Query as the server does. Returns `None` if a semicolon may lie within a

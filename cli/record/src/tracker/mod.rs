@@ -11,15 +11,18 @@
 //!
 //! `framer`, `fields` and `tags` read messages, which this module matches. `session` applies the
 //! confirmed requests, using `action` to classify statements, `names` to store prepared statements
-//! and `transactions` to group calls.
+//! and `transactions` to group calls. `quotes` finds the texts that cannot be read safely, and
+//! `embedded` finds a query within another command.
 //!
 //! Invariant: memory is bounded, whatever either side sends. A tracker that cannot follow its
 //! connection counts all further statements as unanalyzed, and does not guess.
 
 mod action;
+mod embedded;
 mod fields;
 mod framer;
 mod names;
+mod quotes;
 mod session;
 mod tags;
 mod transactions;

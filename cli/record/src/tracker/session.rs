@@ -9,10 +9,11 @@
 //!
 //! The tracker passes a request here only after the server has answered it.
 
-use super::action::{Action, arguments, has_misread_quotes, split_statements};
+use super::action::{Action, arguments, split_statements};
 use super::fields::Fields;
 use super::framer::{Message, OutOfStep};
 use super::names::NameTable;
+use super::quotes::may_be_misread;
 use super::transactions::{TransactionMode, Transactions};
 use crate::{Event, UnanalyzedReason};
 use std::sync::Arc;
@@ -206,7 +207,7 @@ impl Session {
         }
         let sql = fields.string().and_then(|bytes| str::from_utf8(bytes).ok());
         sql.filter(|sql| self.has_standard_strings || !sql.contains('\\'))
-            .filter(|sql| !has_misread_quotes(sql))
+            .filter(|sql| !may_be_misread(sql))
             .ok_or(UnanalyzedReason::Unreadable)
     }
 
@@ -237,6 +238,8 @@ impl Session {
                 return self.apply(&action, &[], outcome);
             }
             Action::Unanalyzed(reason) => self.skip(*reason),
+            // A COMMIT also ends its block if it fails, for example on a deferred constraint.
+            Action::Commit => self.transactions.end(/* is_commit */ true),
             _ => {}
         }
         if let Outcome::Succeeded { command_tag } = outcome {
@@ -270,7 +273,6 @@ impl Session {
     }
 
     fn update_transaction(&mut self, action: &Action, command_tag: &[u8]) {
-        // The COMMIT of a failed block has the tag ROLLBACK.
         let is_commit = matches!(command_tag, b"COMMIT" | b"PREPARE TRANSACTION");
         match action {
             Action::Begin if is_commit || command_tag == b"ROLLBACK" => {
@@ -278,7 +280,7 @@ impl Session {
                 self.transactions.begin();
             }
             Action::Begin => self.transactions.begin(),
-            Action::End => self.transactions.end(is_commit),
+            Action::Rollback => self.transactions.end(/* is_commit */ false),
             // The COMMIT may be a part of a script that is unreadable as a whole.
             Action::Unanalyzed(_) if is_commit => self.transactions.end(is_commit),
             Action::Savepoint(name) => self.transactions.open_savepoint(name),

@@ -8,10 +8,12 @@
 //! RELEASE s; d; ROLLBACK` has three transactions: `a`, `b` with `c`, and `d`. Outside a test, the
 //! application would have run `a` and `d` in autocommit mode.
 //!
-//! A suite may also have tests that are not wrapped. A block that commits without any savepoint is
-//! such a real transaction, and stays whole. Its calls are held back until that is known.
+//! A suite may also have tests that are not wrapped, and a real transaction may have savepoints of
+//! its own. Only the end of a block tells the two apart, because a wrapper never commits. The calls
+//! of a block are therefore held back. If the client asks to commit, they form one transaction, and
+//! otherwise they are split as above.
 
-use crate::{Call, Event};
+use crate::{Call, Event, UnanalyzedReason};
 use std::mem::take;
 use std::num::NonZeroUsize;
 
@@ -27,8 +29,8 @@ const MAX_NAME_LENGTH: usize = 63;
 pub enum TransactionMode {
     /// A transaction is what the server commits or rolls back as a whole.
     Server,
-    /// A transaction is a savepoint at this depth, where the outermost has depth 1, or a call that
-    /// is in no such savepoint.
+    /// Within a block that does not commit, a transaction is a savepoint at this depth, or a call
+    /// that is in no such savepoint. The outermost savepoint has depth 1.
     Savepoints { depth: NonZeroUsize },
 }
 
@@ -39,18 +41,29 @@ struct Savepoint {
     is_rolled_back: bool,
 }
 
+/// A part of a block that has yet to become an event.
+enum Held {
+    Call(Call),
+    /// A transaction ends here if the block is a wrapper.
+    Boundary,
+}
+
 /// The state of an open block.
 #[derive(Default)]
 struct Block {
     /// The outermost savepoint is first. Only the last can be rolled back.
     savepoints: Vec<Savepoint>,
-    /// Whether the block has been found to be a test's wrapper.
-    is_wrapper: bool,
-    held_calls: Vec<Call>,
-    held_bytes: usize,
+    held: Vec<Held>,
+    /// The size of all calls so far, including those that are no longer held.
+    call_bytes: usize,
 }
 
 impl Block {
+    /// Whether the block is too long to hold back, and so is taken to be a wrapper.
+    fn has_overflowed(&self) -> bool {
+        self.call_bytes > MAX_HELD_BYTES
+    }
+
     fn depth(&self) -> usize {
         self.savepoints.iter().filter(|savepoint| !savepoint.is_rolled_back).count()
     }
@@ -79,18 +92,12 @@ impl Transactions {
 
     pub(super) fn add_call(&mut self, template: String, arguments: Vec<String>) {
         let call = Call { transaction: self.number, template, arguments };
-        let is_grouped = self.is_in_application_transaction();
-        match &mut self.block {
-            Some(block) if !is_grouped => {
-                block.held_bytes += size_of::<Call>() + call.template.len();
-                block.held_bytes += call.arguments.iter().map(String::len).sum::<usize>();
-                block.held_calls.push(call);
-                if block.is_wrapper || block.held_bytes > MAX_HELD_BYTES {
-                    self.mark_as_wrapper();
-                }
-            }
-            _ => self.emit(call),
-        }
+        let Some(block) = &mut self.block else { return self.emit(call) };
+        let argument_bytes: usize = call.arguments.iter().map(String::len).sum();
+        let bytes = size_of::<Call>() + call.template.len() + argument_bytes;
+        block.call_bytes = block.call_bytes.saturating_add(bytes);
+        block.held.push(Held::Call(call));
+        self.mark_boundary();
     }
 
     /// Notes that a block is open. As on the server, this has no effect within a block.
@@ -102,17 +109,15 @@ impl Transactions {
 
     /// Notes the end of the server's transaction, if there is one.
     pub(super) fn end(&mut self, is_commit: bool) {
-        if !is_commit {
-            self.mark_as_wrapper();
+        let block = self.block.take().unwrap_or_default();
+        if is_commit && block.has_overflowed() {
+            self.events.push(Event::Unanalyzed(UnanalyzedReason::SplitTransaction));
         }
-        for call in self.block.take().unwrap_or_default().held_calls {
-            self.emit(call);
-        }
+        self.emit_held(block.held, /* is_wrapper */ !is_commit);
         self.close_transaction();
     }
 
     pub(super) fn open_savepoint(&mut self, name: &str) {
-        self.mark_as_wrapper();
         let Some(Block { savepoints, .. }) = &mut self.block else { return };
         savepoints.pop_if(|last| last.is_rolled_back);
         if savepoints.len() < MAX_SAVEPOINTS {
@@ -124,7 +129,7 @@ impl Transactions {
         let Some(block) = &mut self.block else { return };
         let Some(position) = block.find(name) else { return };
         block.savepoints.truncate(position);
-        self.close_if_savepoint_ended();
+        self.mark_boundary();
     }
 
     pub(super) fn roll_back_to(&mut self, name: &str) {
@@ -132,32 +137,32 @@ impl Transactions {
         let Some(position) = block.find(name) else { return };
         block.savepoints.truncate(position + 1);
         block.savepoints[position].is_rolled_back = true;
-        self.close_if_savepoint_ended();
+        self.mark_boundary();
     }
 
-    /// Whether the next call would share a transaction with its neighbors outside a test, too.
-    fn is_in_application_transaction(&self) -> bool {
-        match (&self.block, self.mode) {
-            (Some(block), TransactionMode::Savepoints { depth }) => block.depth() >= depth.get(),
-            _ => true,
+    /// Notes that a transaction of a wrapped application would end here, unless its savepoint is
+    /// still open. A block that has overflowed passes on its calls at once.
+    fn mark_boundary(&mut self) {
+        let (Some(block), TransactionMode::Savepoints { depth }) = (&mut self.block, self.mode)
+        else {
+            return;
+        };
+        if block.depth() < depth.get() && !matches!(block.held.last(), Some(Held::Boundary)) {
+            block.held.push(Held::Boundary);
+        }
+        if block.has_overflowed() {
+            let held = take(&mut block.held);
+            self.emit_held(held, /* is_wrapper */ true);
         }
     }
 
-    fn close_if_savepoint_ended(&mut self) {
-        if !self.is_in_application_transaction() {
-            self.close_transaction();
-        }
-    }
-
-    /// Makes each held call of the open block a transaction of its own.
-    fn mark_as_wrapper(&mut self) {
-        let Some(block) = &mut self.block else { return };
-        block.is_wrapper = true;
-        block.held_bytes = 0;
-        for call in take(&mut block.held_calls) {
-            self.close_transaction();
-            self.emit(call);
-            self.close_transaction();
+    fn emit_held(&mut self, held: Vec<Held>, is_wrapper: bool) {
+        for part in held {
+            match part {
+                Held::Call(call) => self.emit(call),
+                Held::Boundary if is_wrapper => self.close_transaction(),
+                Held::Boundary => {}
+            }
         }
     }
 

@@ -124,6 +124,21 @@ fn arrays_and_objects_keep_their_shape() {
 }
 
 #[test]
+fn nested_arrays_keep_their_dimensions() {
+    let replaced = pseudonyms(&["7", "'{{7,7,7},{7,NULL,7}}'", "'[0:1]={7,7}'"]);
+    let expected = ["'{{#,#,#},{#,NULL,#}}'", "'{#,#}'"];
+    let element = format!("\"{}\"", replaced[0]);
+    assert_eq!(replaced[1..], expected.map(|array| array.replace('#', &element)));
+}
+
+#[test]
+fn leading_zeros_keep_strings_distinct_and_numbers_equal() {
+    let replaced = pseudonyms(&["4711", "'004711'", "'+4711'", "'000'"]);
+    let number = &replaced[0];
+    assert_eq!(replaced[1..], [format!("'00{number}'"), format!("'+{number}'"), "'000'".into()]);
+}
+
+#[test]
 fn time_zones_and_single_row_limits_stay_valid() {
     let template = "select timezone($1, timestamp with time zone $2) at time zone $3, \
         (select a from t limit $4) from t limit $5";

@@ -170,12 +170,79 @@ fn quotes_that_the_server_reads_differently_are_not_recorded() {
     for sql in [
         r"delete from t where a = 'my\' private \'x'",
         r"delete from t where a = 'my\' private /* x'",
+        r"delete from t where a = 'my\' private -- x'",
+        r"delete from t where a = N'my\' private /* x' /* */ and b = '*/ -- '",
         "delete from t where a ` 'private' or a ` 'x'",
     ] {
         assert_eq!(conversation.send(&[query(sql)]).receive("DELETE 1, idle"), ["Unreadable"]);
     }
     conversation.send(&[query(r"delete from t where a = '`\'")]);
     assert_eq!(conversation.receive("DELETE 1, idle"), [&deleted(r"E'`\\'"), "end"]);
+}
+
+/// The first event of a statement that succeeds, or an empty string.
+fn first_event(sql: &str) -> String {
+    let events = Conversation::new().send(&[query(sql)]).receive("SELECT 0, idle");
+    events.into_iter().next().unwrap_or_default()
+}
+
+#[test]
+fn backslashes_with_only_one_possible_reading_are_recorded() {
+    for condition in [r"a like b escape '\' or a like c escape '\'", r"a = '\\' -- it's"] {
+        let event = first_event(&format!("delete from t where {condition}"));
+        assert!(event.starts_with("delete from t where a"), "{condition}: {event}");
+    }
+}
+
+#[test]
+fn a_command_that_runs_a_query_counts_as_its_call() {
+    let call = "select * from t where a = $1 [7]";
+    for (command, expected) in [
+        ("EXPLAIN ANALYZE VERBOSE {}", call),
+        ("explain (format json, analyse) {}", call),
+        ("explain (analyze 'on') create table u as {}", call),
+        ("create temp table u (a) with (fillfactor = 50) on commit drop as {} with data", call),
+        ("create materialized view u as {}", call),
+        ("prepare p as {}; explain analyze execute p", call),
+        ("explain {}", ""),
+        ("explain (analyze, analyze false) {}", ""),
+        ("create table u as {} with no data", ""),
+        ("create view u as {}", ""),
+        ("create table u (a int generated always as (7) stored)", ""),
+        ("refresh materialized view u", "ViewRefresh"),
+    ] {
+        let sql = command.replace("{}", "select * from t where a = 7");
+        let responses = "SELECT 0, ".repeat(sql.split(';').count()) + "idle";
+        let events = Conversation::new().send(&[query(&sql)]).receive(&responses);
+        assert_eq!(events.first().map_or("", String::as_str), expected, "{sql}");
+    }
+}
+
+#[test]
+fn a_join_of_a_table_with_the_catalog_is_a_call() {
+    let sql = "select relname from pg_class c join t on t.tableoid = c.oid";
+    assert_eq!(first_event(sql), format!("{sql} []"));
+}
+
+#[test]
+fn a_slice_without_a_lower_bound_has_no_placeholder() {
+    let sql = "select a[:n], (a)[1][:n] from t";
+    assert_eq!(first_event(sql), "select a[:n], (a)[$1][:n] from t [1]");
+}
+
+#[test]
+fn only_the_order_of_a_query_has_positions() {
+    for (sql, expected) in [
+        ("select rank() over (order by a, 4711) from t", "over (order by a, $1) from t [4711]"),
+        ("select 1 from t window w as (partition by (select a) order by 42)", "by $2) [1, 42]"),
+        ("select array_agg(a order by 42 desc) from t", "order by $1 desc) from t [42]"),
+        ("select * from t order by ((42), a)", "order by (($1), a) [42]"),
+        ("select * from (select a from t group by (1) order by 1) s", "(1) order by 1) s []"),
+        ("select rank() over (order by a::char(9)) from t order by 1", "(9)) from t order by 1 []"),
+    ] {
+        let event = first_event(sql);
+        assert!(event.ends_with(expected), "{event}");
+    }
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! The grouping of calls into transactions, with and without `--savepoints`.
 
-use crate::messages::{observe_all, query, responses};
+use crate::messages::{Conversation, observe_all, query, responses};
 use shardlab_record::{Event, Tracker, TransactionMode};
 use std::num::NonZeroUsize;
 
@@ -66,8 +66,37 @@ fn calls_outside_savepoints_are_in_autocommit_mode() {
 }
 
 #[test]
-fn a_committed_block_without_savepoints_stays_whole() {
+fn a_committed_block_stays_whole_despite_its_savepoints() {
     assert_eq!(group(1, "begin; 1; 2; commit; 3"), "12|3|");
+    let body = "1; savepoint a; 2; release a; savepoint b; 3; rollback to b; 4";
+    assert_eq!(
+        group(1, &format!("begin; {body}; commit; begin; {body}; rollback")),
+        "1234|1|2|3|4|"
+    );
+}
+
+#[test]
+fn a_commit_that_fails_still_shows_a_real_transaction() {
+    for ending in ["!40001, idle", "ROLLBACK, idle"] {
+        let mode = TransactionMode::Savepoints { depth: NonZeroUsize::MIN };
+        let mut conversation = Conversation(Tracker::new(mode));
+        conversation.send(&[query("begin; delete from a; delete from b"), query("commit")]);
+        assert!(conversation.receive("BEGIN, DELETE 1, DELETE 1, block").is_empty());
+        assert_eq!(conversation.receive(ending), ["delete from a []", "delete from b []", "end"]);
+    }
+}
+
+#[test]
+fn a_long_block_is_split_and_its_commit_is_reported() {
+    let long = format!("delete from t where a = '{}'", "x".repeat(600_000));
+    for (command, expected) in [("ROLLBACK", &[][..]), ("COMMIT", &["SplitTransaction"])] {
+        let mode = TransactionMode::Savepoints { depth: NonZeroUsize::MIN };
+        let mut conversation = Conversation(Tracker::new(mode));
+        conversation.0.observe_requests(&[query("begin"), query(&long), query(&long)].concat());
+        assert_eq!(conversation.receive("BEGIN, block, DELETE 1, block, DELETE 1, block").len(), 4);
+        conversation.send(&[query(command)]);
+        assert_eq!(conversation.receive(&format!("{command}, idle")), expected);
+    }
 }
 
 #[test]

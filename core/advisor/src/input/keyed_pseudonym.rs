@@ -86,15 +86,24 @@ fn replace_text(length: usize, mut digest: u64) -> String {
 
 /// A decimal keeps the width of its integer part, so that it fits a `numeric(p, s)`.
 fn replace_number(value: &str, hash: Hash<'_>) -> String {
-    if let Ok(integer) = value.parse() {
-        return permute_integer(integer, hash).to_string();
+    if let Some(integer) = replace_integer(value, hash) {
+        return integer;
     }
     let digest = hash(value.as_bytes());
-    match value.split_once('.').map(|(whole, _)| whole.parse()) {
-        Some(Ok(whole)) => format!("{}.{:02}", permute_integer(whole, hash), digest % 100),
+    match value.split_once('.').and_then(|(whole, _)| replace_integer(whole, hash)) {
+        Some(whole) => format!("{whole}.{:02}", digest % 100),
         // The number is huge or has an exponent.
-        _ => (digest % RANKS).to_string(),
+        None => (digest % RANKS).to_string(),
     }
+}
+
+/// A plus sign and leading zeros stay. If 7 becomes 3, then `007` becomes `003`, so the pseudonyms
+/// are equal as numbers and differ as strings, just as the values do.
+fn replace_integer(text: &str, hash: Hash<'_>) -> Option<String> {
+    let pseudonym = permute_integer(text.parse().ok()?, hash).to_string();
+    // The permutation keeps the number of digits.
+    let padding = &text[..text.len() - pseudonym.len()];
+    Some(format!("{padding}{pseudonym}"))
 }
 
 /// The positive integers that have as many digits as `integer` and fit the same types.

@@ -5,7 +5,8 @@
 //!
 //! - `file` decompresses a file with `gzip` and passes it to one of the `formats`.
 //! - `recorder` counts the statements, which `statement` classifies and `template` separates from
-//!   their values. `rows` collects table rows. Both keep a uniform sample with `sampler`.
+//!   their values. `table_names` helps to leave out the queries on the catalog. `rows` collects
+//!   table rows. Both `recorder` and `rows` keep a uniform sample with `sampler`.
 //! - `assemble` combines the files. `schema` and `column` build the tables, or `type_inference` if
 //!   there is no DDL, and `statistics` describes their rows. `merge` joins the workloads with the
 //!   help of `matching`, and `residue` removes leftover data from templates.
@@ -46,6 +47,7 @@ mod sampler;
 mod schema;
 mod statement;
 mod statistics;
+mod table_names;
 mod template;
 #[cfg(test)]
 mod tests;

@@ -198,25 +198,33 @@ pub(super) fn letters(mut number: usize, width: usize) -> String {
     text
 }
 
-/// Applies `map` to a scalar, or to the first `max_elements` elements of an array such as `{a,b}`,
-/// and drops any others.
+/// Applies `map` to a scalar, or to the elements of an array such as `{a,b}` or `{{a},{b}}`. An array
+/// keeps its dimensions, unless it must be cut to a list of its first `max_elements` elements.
 pub(super) fn map_scalars(
     value: &str,
     max_elements: usize,
     mut map: impl FnMut(&str) -> String,
 ) -> String {
-    let array = if value.starts_with('{') { Array::parse(value, Type::Text).ok() } else { None };
+    // An array may begin with its bounds, as in `[0:1]={a,b}`.
+    let may_be_array = value.starts_with(['{', '[']);
+    let array = if may_be_array { Array::parse(value, Type::Text).ok() } else { None };
     let Some(array) = array else { return map_scalar(value, &mut map) };
-    let mut quoted = Vec::new();
+    let mut items = Vec::new();
     for element in array.elements.iter().take(max_elements) {
-        quoted.push(if matches!(element, Value::Null) {
+        items.push(if matches!(element, Value::Null) {
             "NULL".into()
         } else {
             let pseudonym = map_scalar(&element.to_text(Dialect::Postgres), &mut map);
             format!("\"{}\"", pseudonym.replace('\\', "\\\\"))
         });
     }
-    format!("{{{}}}", quoted.join(","))
+    let enclose = |items: &[String]| format!("{{{}}}", items.join(","));
+    if items.len() == array.elements.len() {
+        for inner in array.dimensions.iter().skip(1).rev() {
+            items = items.chunks(inner.count()).map(enclose).collect();
+        }
+    }
+    enclose(&items)
 }
 
 /// Applies `map` to the part of a scalar that is data. A minus sign and a keyword stay.

@@ -10,8 +10,8 @@
 //! stand. Thus `email = "jane@example.org"` becomes `email = "hidden1"`.
 //!
 //! Second, `parameterize` keeps the numbers that look like syntax, as in `ORDER BY 1` and
-//! `char(10)`. In `ORDER BY 7351090` and in MySQL's function `CHAR(74, 97)`, the numbers are data
-//! after all, so they become further parameters.
+//! `char(10)`. In `ORDER BY 7351090`, in `OVER (ORDER BY 42)` and in MySQL's function
+//! `CHAR(74, 97)`, the numbers are data after all, so they become further parameters.
 //!
 //! Third, if a log was cut or its quotes were misread, the words of a string lie outside any
 //! quotes. The statement then usually fails to parse. In such a statement, every word is hidden
@@ -182,7 +182,61 @@ pub(super) fn is_syntax(tokens: &[Token<'_>], position: usize) -> bool {
     let is_short_integer =
         digits.len() <= MAX_SYNTAX_DIGITS && digits.bytes().all(|digit| digit.is_ascii_digit());
     let is_operand = tokens.get(position + 1).is_some_and(is_operator);
-    is_short_integer && !is_operand && !is_in_function_call(&tokens[..position])
+    let preceding = &tokens[..position];
+    is_short_integer
+        && !is_operand
+        && !is_in_function_call(preceding)
+        && !is_constant_sort_key(preceding)
+}
+
+/// Whether a number that follows `preceding` is in an ORDER BY, but is not a position. Only the
+/// ORDER BY of a query has positions, unlike that of a window or an aggregate. A number in
+/// parentheses may be a field of a row, as in `ORDER BY (a, 42)`.
+fn is_constant_sort_key(mut preceding: &[Token<'_>]) -> bool {
+    let mut is_parenthesized = false;
+    loop {
+        let Level { tokens, outside } = Level::ending(preceding);
+        if let Some(by) = tokens.iter().rposition(|token| token.is("by")) {
+            let is_query = outside.is_none()
+                || tokens
+                    .iter()
+                    .any(|token| token.is_any(&["select", "union", "intersect", "except"]));
+            let is_sort_key = by > 0 && tokens[by - 1].is("order");
+            return is_sort_key && (is_parenthesized || !is_query);
+        }
+        // Any other parenthesis belongs to a type, to DISTINCT ON or to a grouping set.
+        match outside {
+            Some(earlier @ [.., last]) if last.is_any(&["by", ",", "("]) => preceding = earlier,
+            _ => return false,
+        }
+        is_parenthesized = true;
+    }
+}
+
+/// The end of a text, from the innermost bracket that is still open.
+struct Level<'a, 't> {
+    /// The tokens after that bracket, without those in further brackets.
+    tokens: Vec<Token<'t>>,
+    /// The tokens before that bracket; `None` if no bracket is open.
+    outside: Option<&'a [Token<'t>]>,
+}
+
+impl<'a, 't> Level<'a, 't> {
+    fn ending(text: &'a [Token<'t>]) -> Self {
+        let mut level = Self { tokens: Vec::new(), outside: None };
+        let mut depth = 0;
+        for (position, token) in text.iter().enumerate().rev() {
+            depth += token.nesting();
+            if depth > 0 {
+                level.outside = Some(&text[..position]);
+                break;
+            } else if depth == 0 {
+                level.tokens.push(*token);
+            }
+        }
+        level.tokens.reverse();
+        level
+    }
 }
 
 /// Whether a token after a number continues an expression, as `=` does in `ORDER BY 4711 = id`.

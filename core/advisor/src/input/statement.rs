@@ -5,6 +5,7 @@
 //! that the engine cannot parse.
 
 use super::scanner::{Class, Scanner, Syntax, Token, scan};
+use super::table_names::named_tables;
 use super::template::{Parameterized, instantiate, parameterize};
 use crate::export::fragment::is_system_relation;
 use alloc::string::String;
@@ -204,10 +205,23 @@ pub(super) fn split(sql: &str, syntax: Syntax) -> Vec<&str> {
 
 /// Whether a template may touch the application's tables, as opposed to the catalog or none.
 ///
-/// One table of the catalog rules the statement out. Otherwise, any sign of a table suffices. For
-/// example, `SELECT version()` has none, whereas `SELECT place_order($1)` may reach any table.
+/// A statement that reads the catalog counts only if it also names another table. In any other
+/// statement, a sign of a table suffices. For example, `SELECT version()` has none, whereas
+/// `SELECT place_order($1)` may reach any table.
 #[must_use]
 pub fn is_application_query(sql: &str) -> bool {
+    is_plainly_application_query(sql) || named_tables(sql).iter().any(is_application_table)
+}
+
+fn is_application_table(table: &QualifiedName) -> bool {
+    match &table.schema {
+        Some(schema) => !SYSTEM_SCHEMAS.contains(&schema.as_str()),
+        None => !is_system_relation(&table.name) && table.name != "dual",
+    }
+}
+
+/// Whether there is a sign of a table or a function, and none of the catalog.
+fn is_plainly_application_query(sql: &str) -> bool {
     let tokens: Vec<Token<'_>> = scan(sql).collect();
     let mut may_touch_table = false;
     for (position, token) in tokens.iter().enumerate().skip(1) {

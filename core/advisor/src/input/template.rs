@@ -110,6 +110,9 @@ struct Builder {
     numbers: BTreeMap<String, usize>,
     /// Follows the preceding tokens, to tell a value from a position such as that in `ORDER BY 1`.
     context: LiteralContext,
+    /// Whether the previous token opened a subscript. In `tags[:count]`, the colon is that of a
+    /// slice, whereas `ARRAY[:count]` has a placeholder.
+    is_at_subscript_start: bool,
 }
 
 impl Builder {
@@ -120,7 +123,10 @@ impl Builder {
         if prefix.is_some() {
             token = rest.next().unwrap_or(token);
         }
-        if let Some(slot) = self.slot(token, rest) {
+        let slot = self.slot(token, rest);
+        self.is_at_subscript_start =
+            token.is("[") && self.context.follows_operand() && self.context.previous() != "array";
+        if let Some(slot) = slot {
             self.push_slot(slot);
             // `DATE '…'` becomes `$1::DATE`, whereas a character set such as `_utf8` is dropped.
             if let Some(data_type) = prefix.filter(|prefix| !prefix.starts_with('_')) {
@@ -188,7 +194,7 @@ impl Builder {
             "-" if rest.peek()?.class == Class::Number => {
                 Some(Slot::Literal(format!("-{}", rest.next()?.text)))
             }
-            ":" if rest.peek()?.class == Class::Word => {
+            ":" if !self.is_at_subscript_start && rest.peek()?.class == Class::Word => {
                 Some(Slot::Placeholder(format!(":{}", rest.next()?.text)))
             }
             _ => None,

@@ -99,6 +99,7 @@ fn queries_of_drivers_are_not_part_of_the_workload() {
         "select * from pg_class",
         "select 1 from dual",
         "select * from information_schema.tables",
+        "with c as (select * from pg_class) select substring(relname from n) from c, pg_am",
     ] {
         assert!(!is_application_query(sql), "{sql}");
     }
@@ -353,6 +354,10 @@ fn names_that_resemble_the_catalog_belong_to_the_application() {
         "select * from pg_search_documents",
         "select extract(year from sys.created) from systems sys",
         "select current_balance(3)",
+        "select * from orders join pg_class on pg_class.oid = orders.tableoid",
+        "select * from pg_timezone_names, users where name = zone",
+        "insert into audit select usename from pg_catalog.pg_stat_activity",
+        "select * from generate_series(1, 3) n, orders",
     ] {
         assert!(is_application_query(sql), "{sql}");
     }
