@@ -55,7 +55,7 @@ struct Places {
 struct GroupKeys {
     /// The hashes of the values that the arguments show.
     known: BTreeSet<u64>,
-    /// The number of keys that the database has generated.
+    /// The number of keys that the database has generated, less those that a later call has named.
     generated: usize,
 }
 
@@ -120,7 +120,7 @@ impl Transaction {
 
 impl Places {
     fn count(&self) -> Option<usize> {
-        let keys = self.groups.values().map(|keys| keys.known.len().max(keys.generated).max(1));
+        let keys = self.groups.values().map(|keys| (keys.known.len() + keys.generated).max(1));
         let count = keys.sum::<usize>() + usize::from(self.has_first_shard) + self.others;
         (!self.has_every_shard).then_some(count)
     }
@@ -137,7 +137,11 @@ impl Places {
             Reach::EveryShard { .. } => self.has_every_shard = true,
             Reach::Key(_) if !hashes.is_empty() => {
                 let room = MAX_VALUES_PER_GROUP.saturating_sub(keys.known.len());
-                keys.known.extend(hashes.into_iter().take(room));
+                for hash in hashes.into_iter().take(room) {
+                    // A value that was named before a key was generated cannot be that key.
+                    let is_new = keys.known.insert(hash);
+                    keys.generated = keys.generated.saturating_sub(usize::from(is_new));
+                }
             }
             Reach::Key(Keys::One) => keys.generated += usize::from(used.generates_key()),
             // The entry in `groups` is one place, and several unknown values are at least two.
