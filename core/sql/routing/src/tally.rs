@@ -15,18 +15,23 @@ use alloc::collections::BTreeMap;
 use alloc::{format, string::String, vec::Vec};
 use core::cmp::Reverse;
 use core::fmt;
+use shardlab_base::hash::{fnv1a_64, mix};
 use shardlab_base::number::pluralize;
-use shardlab_sql_syntax::lexemes;
-use shardlab_sql_value::Dialect;
+use shardlab_sql_syntax::scanner::{Class, Token, scan};
 
 /// Once there are this many entries, new texts are counted under `OTHERS` in their category.
 const MAX_ENTRIES: usize = 5_000;
 const OTHERS: &str = "(others)";
+const OTHERS_FINGERPRINT: u64 = 0;
 const MAX_STATEMENT_BYTES: usize = 4_000;
 /// The number of distinct statements listed for a transaction. An ellipsis stands for the rest.
 const MAX_TRANSACTION_STATEMENTS: usize = 20;
 /// The number of entries that `Display` shows for each category.
 const MAX_SHOWN_ENTRIES: usize = 10;
+/// The number of distinct statements by which transactions are told apart.
+const MAX_TRANSACTION_FINGERPRINTS: usize = 1_000;
+/// A report abbreviates a longer list of plain output columns, as ORMs write them.
+const MAX_SHOWN_COLUMN_BYTES: usize = 40;
 const ELLIPSIS: &str = "...";
 
 /// The statements and transactions of one run, grouped by category and text. `Display` formats
@@ -37,7 +42,7 @@ pub struct Tally {
     pub statements: u64,
     /// The number of transactions, including those that are not listed.
     pub transactions: u64,
-    entries: BTreeMap<(Category, String), Entry>,
+    entries: BTreeMap<(Category, u64), Entry>,
 }
 
 /// One section of the report.
@@ -59,6 +64,9 @@ pub struct Entry {
     /// The first text that was counted, without characters that could control a terminal. The
     /// statements of a transaction are on separate lines.
     pub text: String,
+    /// Identifies the entry within its category, and is the same in every run. Users keep these in
+    /// the file of `shardlab record --accept`, so a change to their computation breaks such files.
+    pub fingerprint: u64,
     pub calls: u64,
     pub reason: String,
     pub remedy: String,
@@ -69,7 +77,7 @@ pub struct Entry {
 pub struct TransactionLog {
     transaction: Transaction,
     /// The distinct statements in order, by fingerprint and by text.
-    fingerprints: Vec<String>,
+    fingerprints: Vec<u64>,
     texts: Vec<String>,
     calls: u64,
     worst_route: Route,
@@ -94,11 +102,17 @@ impl Category {
     #[must_use]
     pub fn keyword(self) -> &'static str {
         match self {
+            Self::Statement(Route::OneShard) => "to-be-changed",
             Self::Statement(route) => route.keyword(),
             Self::NotAnalyzed => "not-analyzed",
             Self::CrossShardWrite => "cross-shard-write",
             Self::CrossShardRead => "cross-shard-read",
         }
+    }
+
+    #[must_use]
+    pub fn from_keyword(keyword: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|category| category.keyword() == keyword)
     }
 
     #[must_use]
@@ -133,18 +147,20 @@ impl Tally {
         let explanation = router.explain(shape, &plan);
         let (route, fingerprint) = (explanation.route, fingerprint(template));
         if explanation.needs_attention {
-            let entry =
-                self.count(Category::Statement(route), fingerprint.clone(), || printable(template));
+            let entry = self.count(Category::Statement(route), fingerprint, || printable(template));
             entry.explain(&explanation.reason, &explanation.remedy);
         }
         log.transaction.add(router, shape, &plan, arguments);
         log.calls += 1;
         log.worst_route = log.worst_route.max(route);
-        if log.texts.len() <= MAX_TRANSACTION_STATEMENTS && !log.fingerprints.contains(&fingerprint)
-        {
-            let is_excess = log.texts.len() == MAX_TRANSACTION_STATEMENTS;
-            log.texts.push(if is_excess { ELLIPSIS.into() } else { printable(template) });
-            log.fingerprints.push(if is_excess { ELLIPSIS.into() } else { fingerprint });
+        let has_room = log.fingerprints.len() < MAX_TRANSACTION_FINGERPRINTS;
+        if has_room && !log.fingerprints.contains(&fingerprint) {
+            log.fingerprints.push(fingerprint);
+            match log.texts.len() {
+                ..MAX_TRANSACTION_STATEMENTS => log.texts.push(printable(template)),
+                MAX_TRANSACTION_STATEMENTS => log.texts.push(ELLIPSIS.into()),
+                _ => {}
+            }
         }
         route
     }
@@ -176,7 +192,8 @@ impl Tally {
             ),
             _ => return,
         };
-        let entry = self.count(category, log.fingerprints.join(";"), || log.texts.join(";\n"));
+        let fingerprint = log.fingerprints.iter().fold(0, |hash, next| mix(hash ^ next));
+        let entry = self.count(category, fingerprint, || log.texts.join(";\n"));
         entry.explain(reason, remedy);
     }
 
@@ -199,14 +216,15 @@ impl Tally {
     fn count(
         &mut self,
         category: Category,
-        fingerprint: String,
+        fingerprint: u64,
         text: impl FnOnce() -> String,
     ) -> &mut Entry {
         let key = (category, fingerprint);
         let is_full = self.entries.len() >= MAX_ENTRIES && !self.entries.contains_key(&key);
-        let key = if is_full { (category, OTHERS.into()) } else { key };
+        let key = if is_full { (category, OTHERS_FINGERPRINT) } else { key };
         let entry = self.entries.entry(key).or_insert_with(|| Entry {
             text: if is_full { OTHERS.into() } else { text() },
+            fingerprint: key.1,
             ..Entry::default()
         });
         entry.calls += 1;
@@ -215,9 +233,21 @@ impl Tally {
 }
 
 impl Entry {
+    /// Whether the entry counts all the texts for which the tally had no room.
+    #[must_use]
+    pub fn is_overflow(&self) -> bool {
+        self.fingerprint == OTHERS_FINGERPRINT
+    }
+
+    /// The text with an ellipsis in place of each long list of output columns.
+    #[must_use]
+    pub fn short_text(&self) -> String {
+        self.text.lines().map(without_column_list).collect::<Vec<_>>().join("\n")
+    }
+
     /// Keeps the explanation of the first call. Names in it come from the user's schema.
     fn explain(&mut self, reason: &str, remedy: &str) {
-        if self.calls == 1 && self.text != OTHERS {
+        if self.calls == 1 && !self.is_overflow() {
             self.reason = printable(reason);
             self.remedy = printable(remedy);
         }
@@ -231,47 +261,85 @@ fn printable(text: &str) -> String {
     words.join(" ").replace(char::is_control, " ") + if end < text.len() { ELLIPSIS } else { "" }
 }
 
-/// A text that is equal for templates that differ only in spacing, in the numbers of their
-/// parameters, or in the lengths of their lists of parameters or of rows.
-fn fingerprint(template: &str) -> String {
-    let Ok(tokens) = lexemes(template, Dialect::Postgres) else { return printable(template) };
+/// Shortens `SELECT t.a, t.b, t.c FROM …`, provided that the list has nothing but names.
+fn without_column_list(sql: &str) -> String {
+    let mut tokens = scan(sql);
+    let select = tokens.next().filter(|first| first.is("select"));
+    let is_part_of_list = |token: &Token<'_>| {
+        let is_name = matches!(token.class, Class::Word | Class::QuotedName);
+        token.is_any(&[",", "."]) || (is_name && !token.is_any(&["from", "distinct"]))
+    };
+    let from = tokens.find(|token| !is_part_of_list(token)).filter(|end| end.is("from"));
+    match select.zip(from) {
+        Some((select, from)) if from.start - select.end() > MAX_SHOWN_COLUMN_BYTES => {
+            format!("{} {ELLIPSIS} {}", select.text, &sql[from.start..])
+        }
+        _ => sql.into(),
+    }
+}
+
+/// A hash that is equal for templates that differ only in spacing, in the numbers and casts of their
+/// parameters, or in the lengths of their lists of values or of rows.
+fn fingerprint(template: &str) -> u64 {
     let mut kept: Vec<&str> = Vec::new();
-    for token in tokens {
-        kept.push(if token.starts_with('$') { "$" } else { token });
+    for token in scan(template) {
+        // Drivers that put values into the text write these as keywords, which templates keep.
+        let is_constant = token.is_any(&["null", "true", "false", "default"])
+            && matches!(kept.last(), Some(&("(" | "," | "=")));
+        kept.push(if token.class == Class::Parameter || is_constant { "$" } else { token.text });
         match kept[..] {
-            [.., "$", ",", "$"] => kept.truncate(kept.len() - 2),
+            [.., "$", ",", "$"] | [.., "$", "::", _] => kept.truncate(kept.len() - 2),
             [.., "(", "$", ")", ",", "(", "$", ")"] => kept.truncate(kept.len() - 4),
             _ => {}
         }
     }
-    // Long statements often differ only at their ends, so a hash stands for the whole text.
-    format!("{:016x}", shardlab_base::hash::fnv1a_64(kept.join(" ").as_bytes()))
+    fnv1a_64(kept.join(" ").as_bytes())
 }
 
-impl fmt::Display for Tally {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl Tally {
+    /// Formats the report for a terminal. The entries for which `is_accepted` holds are counted,
+    /// but not listed, so that known problems do not crowd out new ones.
+    pub fn write_report(
+        &self,
+        f: &mut fmt::Formatter<'_>,
+        is_accepted: &dyn Fn(Category, &Entry) -> bool,
+    ) -> fmt::Result {
         let listed = Category::ALL.into_iter().filter(|category| {
             !category.is_transaction() && *category != Category::Statement(Route::OneShard)
         });
         let local = self.statements - listed.map(|category| self.calls(category)).sum::<u64>();
         writeln!(f, "One shard: {local} of {}", pluralize(self.statements, "statement"))?;
-        for category in Category::ALL {
-            let entries = self.entries(category);
-            if entries.is_empty() {
-                continue;
-            }
+        for category in Category::ALL.into_iter().filter(|category| self.calls(*category) > 0) {
+            let (accepted, others): (Vec<&Entry>, Vec<&Entry>) =
+                self.entries(category).into_iter().partition(|entry| is_accepted(category, entry));
             let total = if category.is_transaction() { self.transactions } else { self.statements };
-            writeln!(f, "\n{}: {} of {total}", category.heading(), self.calls(category))?;
-            for Entry { text, calls, reason, remedy } in entries.iter().take(MAX_SHOWN_ENTRIES) {
-                writeln!(f, "  {}", pluralize(*calls, "call"))?;
-                let explanation =
-                    [reason.as_str(), remedy].into_iter().filter(|text| !text.is_empty());
-                text.lines().chain(explanation).try_for_each(|line| writeln!(f, "    {line}"))?;
+            write!(f, "\n{}: {} of {total}", category.heading(), self.calls(category))?;
+            match accepted.iter().map(|entry| entry.calls).sum::<u64>() {
+                0 => writeln!(f)?,
+                calls => writeln!(f, " ({calls} accepted)")?,
             }
-            if entries.len() > MAX_SHOWN_ENTRIES {
-                writeln!(f, "  and {} more", entries.len() - MAX_SHOWN_ENTRIES)?;
-            }
+            write_entries(f, &others)?;
         }
         Ok(())
+    }
+}
+
+fn write_entries(f: &mut fmt::Formatter<'_>, entries: &[&Entry]) -> fmt::Result {
+    for entry in entries.iter().take(MAX_SHOWN_ENTRIES) {
+        writeln!(f, "  {}", pluralize(entry.calls, "call"))?;
+        let text = entry.short_text();
+        let explanation =
+            [&*entry.reason, &*entry.remedy].into_iter().filter(|line| !line.is_empty());
+        text.lines().chain(explanation).try_for_each(|line| writeln!(f, "    {line}"))?;
+    }
+    if entries.len() > MAX_SHOWN_ENTRIES {
+        writeln!(f, "  and {} more", entries.len() - MAX_SHOWN_ENTRIES)?;
+    }
+    Ok(())
+}
+
+impl fmt::Display for Tally {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write_report(f, &|_, _| false)
     }
 }

@@ -182,6 +182,7 @@ fn a_transaction_is_judged_by_its_keys_and_not_by_their_shards() {
     // Equal values in tables that are not co-located are a coincidence.
     assert!(writes_several(&[(rename, &["1", "'a'"]), (reprice, &["1", "5"])]));
     assert!(!writes_several(&[(new_product, &["5"]), (reprice, &["7", "6"])]));
+    assert!(writes_several(&[(reprice, &["7", "6"]), (new_product, &["5"])]));
     assert!(writes_several(&[(new_product, &["5"]), (new_product, &["5"])]));
 }
 
@@ -208,4 +209,27 @@ Scatter: 2 of 3
     Add orders.customer_id = ? if it is known; otherwise keep a lookup table by id.
 ";
     assert_eq!(counted.to_string(), expected);
+}
+
+#[test]
+fn batches_are_grouped_whatever_their_casts_and_constants() {
+    let counted = tally(&[
+        &[("insert into products values ($1::int, $2), ($3::int, NULL)", &[])],
+        &[("insert into products values ($1::int, NULL), ($2::int, $3), ($4::int, DEFAULT)", &[])],
+        &[("select * from orders where total is null", &[])],
+        &[("select * from orders where total is true", &[])],
+    ]);
+    assert_eq!(counted.entries(Category::Statement(Route::SeveralKeys)).len(), 1);
+    assert_eq!(counted.entries(Category::Statement(Route::Scatter)).len(), 2);
+}
+
+#[test]
+fn a_report_abbreviates_only_a_plain_list_of_columns() {
+    let columns = "orders.customer_id, orders.id, orders.product_id";
+    let counted = tally(&[
+        &[(&alloc::format!("select {columns} from orders"), &[])],
+        &[(&alloc::format!("select {columns}, now() from orders"), &[])],
+    ]);
+    let report = counted.to_string();
+    assert!(report.contains("select ... from orders") && report.contains("now()"), "{report}");
 }
