@@ -8,8 +8,10 @@ use crate::Result;
 use crate::inputs::{InputArgs, in_file};
 use crate::terminal::{printable_json, with_printable_error};
 use shardlab_advisor::export::{export, quote::single_line, report};
-use shardlab_advisor::model::{COMMANDS, ExportFile, InputCommand, Report, Route, TableDesign};
-use shardlab_advisor::{Advisor, simulate};
+use shardlab_advisor::model::{
+    COMMANDS, ExportFile, InputCommand, Report, Route, Schema, TableDesign,
+};
+use shardlab_advisor::{Advisor, SavedDesign, simulate};
 use std::fs;
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
@@ -29,7 +31,8 @@ pub struct AdviseArgs {
     /// Do not simulate how the target's hash places a sample of rows.
     #[arg(long)]
     no_simulation: bool,
-    /// Write the target's definitions, a runbook, an HTML report and a scenario to this directory.
+    /// Write the target's definitions, a runbook, an HTML report, a scenario and design.json to this
+    /// directory.
     #[arg(long, value_name = "DIR")]
     export: Option<PathBuf>,
     /// Exit with 1 if more than this share of the calls, such as `5%`, scatters under the saved
@@ -38,12 +41,13 @@ pub struct AdviseArgs {
     max_scatter: Option<f64>,
 }
 
-/// The output of `--json`. `tables` repeats the recommended design where `--design` reads it.
+/// The output of `--json`. With the report's options, `tables` and `schema` form a `SavedDesign`.
 #[derive(serde::Serialize)]
 struct JsonReport<'a> {
     tables: &'a [TableDesign],
     #[serde(flatten)]
     report: &'a Report,
+    schema: Option<&'a Schema>,
 }
 
 /// The end of the long help, which lists the commands that produce the input files.
@@ -85,9 +89,10 @@ fn run(args: &AdviseArgs) -> Result<bool> {
     if let Some(directory) = &args.export {
         write_export(&advisor, &report, directory, &args.inputs)?;
     }
-    let tables = &report.candidates[0].design.tables;
     let output = if args.json {
-        printable_json(&JsonReport { tables, report: &report })?
+        let SavedDesign { tables, schema, .. } =
+            &SavedDesign::new(&advisor, &report.candidates[0].design);
+        printable_json(&JsonReport { tables, report: &report, schema: schema.as_ref() })?
     } else {
         report::text(&report)
     };
@@ -131,6 +136,7 @@ fn write_export(
     let design = &report.candidates[0].design;
     let mut export = export(&advisor.input.schema, design, &advisor.options);
     export.files.push(ExportFile { name: "report.html".into(), text: report::html(report) });
+    export.files.push(SavedDesign::new(advisor, design).to_file());
     match simulate::scenario(advisor, design) {
         Ok(text) => export.files.push(ExportFile { name: "design.lab".into(), text }),
         Err(error) => eprintln!("warning: no scenario was written: {}", single_line(&error)),

@@ -1,13 +1,13 @@
 //! The files and options that `advise` and `verify` share.
 //!
-//! A *pin* fixes a choice for one table, which the search would otherwise make. A design that
-//! `advise --json` saved is restored by pinning every one of its choices. Options on the command
-//! line then override the saved ones.
+//! A *pin* fixes a choice for one table, which the search would otherwise make. A saved design is
+//! restored by pinning every one of its choices. Options on the command line then override
+//! the saved ones.
 
 use crate::Result;
 use clap::builder::{PossibleValuesParser, RangedU64ValueParser};
 use shardlab_advisor::model::{Input, Options, Pin, Placement, Server, Table, TableDesign, Target};
-use shardlab_advisor::{Advisor, input::Reader};
+use shardlab_advisor::{Advisor, SavedDesign, input::Reader};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
@@ -56,17 +56,10 @@ pub struct InputArgs {
     /// Fix a table's global indexes: `users=email,phone`, or `users=` for none. Repeatable.
     #[arg(long, value_name = "TABLE=COLUMNS", value_parser = parse_choice)]
     pin_indexes: Vec<TableChoice>,
-    /// Use the design and options that `advise --json` saved in this file.
+    /// Use the design and options in this file: the design.json of an export, or the output of
+    /// `advise --json`.
     #[arg(long, value_name = "FILE")]
     design: Option<PathBuf>,
-}
-
-/// The fields of `advise --json` that define the design.
-#[derive(Default, serde::Deserialize)]
-struct SavedDesign {
-    tables: Vec<TableDesign>,
-    #[serde(default)]
-    options: Options,
 }
 
 /// The value of `--pin` or `--pin-indexes`, such as `stock=w_id,i_id`.
@@ -110,9 +103,11 @@ impl InputArgs {
         Ok(Advisor::new(input, options)?)
     }
 
-    /// Whether `path` is one of the regular files that are read, or a link to one.
+    /// Whether `path` is one of the regular files that are read, or a link to one. An export's own
+    /// design.json may replace the saved design, which is how a user brings that file up to date.
     pub(crate) fn contains_file(&self, path: &Path) -> bool {
-        let mut inputs = self.files.iter().chain(&self.design).filter(|input| input.is_file());
+        let design = self.design.iter().filter(|_| !path.ends_with(SavedDesign::FILE_NAME));
+        let mut inputs = self.files.iter().chain(design).filter(|input| input.is_file());
         path.is_file() && inputs.any(|input| same_file::is_same_file(input, path).unwrap_or(false))
     }
 
@@ -136,7 +131,7 @@ impl InputArgs {
     }
 
     fn options(&self) -> Result<Options> {
-        let SavedDesign { tables, options: saved } = match &self.design {
+        let SavedDesign { tables, options: saved, .. } = match &self.design {
             Some(path) => {
                 let json = in_file(path, fs::read(path))?;
                 in_file(path, serde_json::from_slice(&json))?

@@ -4,22 +4,14 @@
 //! the screen or, on some terminals, set the clipboard.
 
 use crate::Result;
-use shardlab_advisor::export::quote::{is_unprintable, single_line};
+use shardlab_advisor::export::quote::{self, single_line};
 
 /// Removes the control characters from the message of a command's error.
 pub(crate) fn with_printable_error<T>(result: Result<T>) -> Result<T> {
     result.map_err(|error| single_line(&error.to_string()).into())
 }
 
-/// Indented JSON. `serde_json` escapes only the control characters below U+0020.
+/// Indented JSON without control characters.
 pub(crate) fn printable_json(value: &impl serde::Serialize) -> Result<String> {
-    let mut json = String::new();
-    for character in serde_json::to_string_pretty(value)?.chars() {
-        if is_unprintable(character) && character != '\n' {
-            json += &format!("\\u{:04x}", u32::from(character));
-        } else {
-            json.push(character);
-        }
-    }
-    Ok(json)
+    Ok(quote::printable_json(&serde_json::to_string_pretty(value)?))
 }

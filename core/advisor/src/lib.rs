@@ -9,7 +9,7 @@
 //! - `sizing` compares the load with the user's servers, and recommends the number of shards.
 //! - `search` ranks designs on the cost model. It asks `risks` which columns would make poor keys.
 //! - `simulate` places sample rows with the target's hash, and prepares the playground's scenario.
-//! - `answer` explains the result, and `export` renders it.
+//! - `answer` explains the result, and `export` renders it. `saved` keeps the design in a file.
 //!
 //! The modules share these terms:
 //!
@@ -41,15 +41,17 @@ pub mod answer;
 mod fixtures;
 pub mod input;
 pub mod risks;
+mod saved;
 pub mod search;
 pub mod simulate;
 mod sizing;
 
+pub use saved::SavedDesign;
 pub use shardlab_advisor_export as export;
 pub use shardlab_advisor_model as model;
 
 use access::Analysis;
-use alloc::string::String;
+use alloc::{string::String, vec::Vec};
 use model::{Input, Options, Report, Schema};
 use search::Ranking;
 use sizing::{Assumptions, Load};
@@ -66,6 +68,8 @@ pub struct Advisor {
     /// The finalists, best first.
     pub ranking: Ranking,
     load: Load,
+    /// The views that the analysis has read, including those that cannot be exported.
+    all_views: Vec<String>,
 }
 
 impl Advisor {
@@ -80,12 +84,12 @@ impl Advisor {
         // The analysis only reads SQL, so it can also use the views that cannot be exported.
         input.schema = Schema { views: input.schema.views, ..checked };
         let analysis = access::analyze(&input);
-        input.schema.views = checked.views;
+        let all_views = core::mem::replace(&mut input.schema.views, checked.views);
         analysis.check_workload()?;
         let load = Load::new(&input, &analysis, assumptions);
         let options = options.or_shards(load.recommended_shards());
         let ranking = search::rank(&input, &analysis, &options, load.outlook())?;
-        Ok(Self { input, options, analysis, ranking, load })
+        Ok(Self { input, options, analysis, ranking, load, all_views })
     }
 
     /// Simulates the next finalist. Returns false if none was left.

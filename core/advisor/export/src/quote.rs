@@ -36,6 +36,20 @@ pub fn is_unprintable(character: char) -> bool {
     character.is_control() || matches!(character, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
+/// Escapes the unprintable characters in JSON. `serde_json` escapes only those below U+0020.
+#[must_use]
+pub fn printable_json(json: &str) -> String {
+    let mut printable = String::new();
+    for character in json.chars() {
+        if is_unprintable(character) && character != '\n' {
+            printable += &format!("\\u{:04x}", u32::from(character));
+        } else {
+            printable.push(character);
+        }
+    }
+    printable
+}
+
 /// Whether a character may stand for itself in an exported file.
 pub(crate) fn is_allowed_in_file(character: char) -> bool {
     matches!(character, '\n' | '\t') || !is_unprintable(character)

@@ -10,11 +10,10 @@ pub(super) mod share;
 
 use std::collections::BTreeMap;
 
-use serde_json::json;
 use shardlab::session::encode_link;
 use shardlab_advisor::export::{export, report};
 use shardlab_advisor::model::{ExportFile, Input, Options, Report, Schema};
-use shardlab_advisor::{Advisor, simulate};
+use shardlab_advisor::{Advisor, SavedDesign, simulate};
 use shardlab_advisor_page::protocol::{
     AdviseJob, AdviseResponse, Answer, Failure, Origin, Progress, TableChoices,
 };
@@ -86,11 +85,10 @@ fn decode_input(bytes: &Bytes) -> Result<Input, String> {
 /// in which the number of shards may still be open.
 fn answer(advisor: &Advisor, report: &Report, requested: &Options) -> Answer {
     let best = &report.candidates[0];
-    let saved_design = json!({ "tables": best.design.tables, "options": advisor.options });
     let mut export = export(&advisor.input.schema, &best.design, &advisor.options);
     export.files.extend([
         ExportFile { name: "report.html".into(), text: report::html(report) },
-        ExportFile { name: "design.json".into(), text: format!("{saved_design:#}\n") },
+        SavedDesign::new(advisor, &best.design).to_file(),
     ]);
     Answer {
         options: requested.clone(),
