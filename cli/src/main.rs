@@ -55,11 +55,15 @@ enum Command {
     ///
     /// Exits with 1 if the rows per shard or the shards touched differ.
     Verify(verify::VerifyArgs),
-    /// Record an application's statements for `advise`, as a proxy in front of PostgreSQL.
+    /// Record an application's statements for `advise`, or check them against a design, as a proxy
+    /// in front of PostgreSQL.
     ///
-    /// Point the application or its tests at the proxy, and press Ctrl-C when they are done.
-    /// Authentication is passed through. Values are replaced with pseudonyms unless --values is
-    /// given, and passwords are never stored.
+    /// Give the command that runs the tests after `--`. Alternatively, point the application at the
+    /// proxy, and press Ctrl-C when it is done. Authentication is passed through. Values are replaced
+    /// with pseudonyms unless --values is given, and passwords are never stored.
+    ///
+    /// Exits with 1 if the check of --design fails or nothing was recorded, and with 3 if the
+    /// command fails or is interrupted.
     Record(shardlab_record::RecordArgs),
     /// Plan capacity: peak rate, storage, shard count and cost.
     ///
@@ -115,9 +119,9 @@ enum Command {
     Maelstrom(maelstrom::MaelstromArgs),
 }
 
-/// Returns whether all checks of the command passed.
-fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
-    Ok(match command {
+/// Returns the exit status of a command that was able to run.
+fn execute(command: Command) -> Result<ExitCode, Box<dyn Error>> {
+    let has_passed = match command {
         Command::Keywords { terms } => keywords::print_keywords(&terms),
         Command::Merge { files, json } => sweep::merge::merge(&files, json)?,
         Command::Run(args) => run::run(&args)?,
@@ -125,7 +129,7 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Place(args) => compare::place(&args)?,
         Command::Advise(args) => advise::advise(&args).map_err(|error| error as Box<dyn Error>)?,
         Command::Verify(args) => verify::verify(&args).map_err(|error| error as Box<dyn Error>)?,
-        Command::Record(args) => shardlab_record::record(&args).map(|()| true)?,
+        Command::Record(args) => return Ok(shardlab_record::record(&args)?.into()),
         Command::Plan(args) => plan::plan(&args)?,
         Command::Course(args) => course::check_documents(&args)?,
         Command::Exercise(args) => exercise::exercise(&args, &EXERCISES)?,
@@ -137,7 +141,8 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Workload(args) => workload::workload(&args)?,
         Command::Conformance(command) => command.run()?,
         Command::Maelstrom(args) => maelstrom::run(&args)?,
-    })
+    };
+    Ok(if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 /// `println!` panics when a reader such as `head` closes the pipe; exit quietly instead. The
@@ -161,8 +166,7 @@ fn main() -> ExitCode {
     exit_on_broken_pipe();
     shardlab_quickjs::install();
     match execute(Command::parse()) {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
+        Ok(status) => status,
         Err(error) => {
             eprintln!("{}", shardlab_cli::error::format_chain(&*error));
             ExitCode::from(2)

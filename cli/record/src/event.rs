@@ -1,5 +1,7 @@
 //! The stream of calls and transactions that the proxy observes.
 
+use std::sync::Arc;
+
 /// Something that happened in one session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
@@ -63,4 +65,15 @@ pub trait Sink: Send + Sync {
     /// Receives the events of each session in order. Different sessions call this concurrently. The
     /// client gets the response that caused an event only after this has returned.
     fn consume(&self, session: u64, event: Event);
+}
+
+/// Several sinks, each of which receives every event.
+impl Sink for Vec<Arc<dyn Sink>> {
+    fn consume(&self, session: u64, event: Event) {
+        let Some((last, others)) = self.split_last() else { return };
+        for sink in others {
+            sink.consume(session, event.clone());
+        }
+        last.consume(session, event);
+    }
 }

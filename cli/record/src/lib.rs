@@ -1,5 +1,6 @@
 //! `shardlab record`: a proxy in front of a real PostgreSQL server, which records an application's
-//! statements for the advisor. `docs/design/recording.md` gives the reasons for the design.
+//! statements for the advisor, or checks them against a design. `docs/design/recording.md` gives the
+//! reasons for its own design.
 //!
 //! The proxy copies bytes between each client and the server, and only watches them. Whatever it
 //! fails to understand therefore costs a line of the recording, and never affects the application.
@@ -8,8 +9,10 @@
 //!   the user wants it.
 //! - `tracker` turns the bytes of one connection into `Event`s. It performs no I/O.
 //! - A `Sink` consumes the events of all connections. `recording` is the sink that writes a file,
-//!   after `privacy` has replaced the values, with the help of `secrets`.
-//! - `command` connects these parts, and prints the `summary` at exit.
+//!   after `privacy` has replaced the values, with the help of `secrets`. `check` is the sink that
+//!   routes the calls under a design.
+//! - `command` connects these parts as its `arguments` say, and prints the `summary` at exit. `child`
+//!   runs the user's tests in the meantime.
 //!
 //! The crate `shardlab_advisor` defines *template* and *call*. These terms are local:
 //!
@@ -18,7 +21,12 @@
 //! - A *block* is a transaction that the client has opened with BEGIN.
 //! - A statement is *unanalyzed* if it may have used the application's tables, but the proxy cannot
 //!   tell how.
+//! - A *finding* is one entry of the check's report: the calls of one template, or the transactions
+//!   with the same templates, in one category such as `scatter`.
 
+mod arguments;
+mod check;
+mod child;
 mod command;
 mod event;
 mod privacy;
@@ -29,7 +37,9 @@ mod summary;
 mod tracker;
 mod upstream;
 
-pub use command::{RecordArgs, RecordError, record};
+pub use arguments::RecordArgs;
+pub use check::{AcceptedFindings, DesignCheck, Policy, Verdict};
+pub use command::{RecordError, RecordOutcome, record};
 pub use event::{Call, Event, Sink, UnanalyzedReason};
 pub use privacy::ValuePolicy;
 pub use proxy::Proxy;

@@ -10,7 +10,7 @@
 //! Invariant: the tracker sees a request before the server does, and so before its response.
 
 use crate::upstream::{Link, Opened};
-use crate::{Sink, Tracker, TransactionMode, Upstream, lock};
+use crate::{Event, Sink, Tracker, TransactionMode, UnanalyzedReason, Upstream, lock};
 use shardlab_server::wire::{MAX_STARTUP_BYTES, write_fatal};
 use shardlab_sql::{SqlError, SqlState};
 use std::io::{self, ErrorKind, Read, Write};
@@ -220,6 +220,9 @@ impl Relay {
         }));
         if outcome.is_err() {
             tracker.lose_track();
+            // The statement must be counted even if it was the session's last, or a check would pass.
+            let event = Event::Unanalyzed(UnanalyzedReason::LostTrack);
+            let _ = catch_unwind(AssertUnwindSafe(|| self.sink.consume(self.session, event)));
         }
     }
 

@@ -14,6 +14,7 @@ mod tls;
 mod url;
 
 pub(crate) use link::Link;
+pub(crate) use url::DEFAULT_PORT;
 
 use self::url::{Settings, SslMode};
 use crate::proxy::SSL_REQUEST;

@@ -8,7 +8,7 @@ use std::env;
 use std::path::PathBuf;
 use url::{Host, Position, Url};
 
-const DEFAULT_PORT: u16 = 5432;
+pub(crate) const DEFAULT_PORT: u16 = 5432;
 const EXPECTED_URL: &str = "expected a URL such as postgresql://localhost:5432/shop, with one host. \
     Unix sockets are not supported, because peer authentication would let every local user in";
 

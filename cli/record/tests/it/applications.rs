@@ -5,15 +5,16 @@
 //! dependencies below Cargo's target directory.
 
 use crate::harness::{
-    TestProxy, TestServer, client_program, direct_to, is_installed, output_of, read_input,
+    TestProxy, TestServer, client_program, default_policy, direct_to, is_installed, output_of,
+    read_input, saved_design,
 };
 use shardlab_advisor::Advisor;
 use shardlab_advisor::model::Options;
-use shardlab_record::ValuePolicy;
+use shardlab_record::{DesignCheck, ValuePolicy};
 use shardlab_test_scale::report_skipped;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{Arc, OnceLock};
 use std::{env, fs};
 
 const JDBC_VERSION: &str = "42.5.5";
@@ -111,7 +112,29 @@ fn check(application: Option<Command>, orders_table: &str, tenant_column: &str) 
     let calls: u64 = workload.templates.iter().map(|template| template.calls).sum();
     assert_eq!(calls, recorded.summary.calls);
     assert_eq!(workload.sample.len() as u64, recorded.summary.transactions);
-    check_advice(Advisor::new(input, Options::default()).unwrap(), orders_table, tenant_column);
+    let advisor = Advisor::new(input, Options::default()).unwrap();
+    check_against_design(&mut application, &server, &advisor, recorded.summary.calls + do_blocks);
+    check_advice(advisor, orders_table, tenant_column);
+}
+
+/// Runs the application again, against the design that was recommended for it.
+fn check_against_design(
+    application: &mut Command,
+    server: &TestServer,
+    advisor: &Advisor,
+    statements: u64,
+) {
+    let check = Arc::new(DesignCheck::new(saved_design(advisor).into_routed().unwrap()));
+    let values = ValuePolicy::new(/* keeps_values */ false);
+    let proxy = TestProxy::start_with_sinks(server.port, "", values, vec![check.clone()]);
+    run(application, server, proxy.port, "checked");
+    proxy.stop();
+    let report = check.verdict(default_policy()).to_string();
+    println!("{report}");
+    assert!(report.contains(&format!(" of {statements} statements")));
+    assert!(!report.contains("not understood") && !report.contains("confidential"));
+    // The 40 orders each stay with one tenant, so no finding may have that many calls.
+    assert!(!report.contains("  40 calls"));
 }
 
 fn check_advice(mut advisor: Advisor, orders_table: &str, tenant_column: &str) {

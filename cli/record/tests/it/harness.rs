@@ -3,8 +3,13 @@
 use postgres::{Client, Config, NoTls};
 use shardlab_advisor::input::{InMemoryFile, ProxyLine, read_all};
 use shardlab_advisor::model::Input;
+use shardlab_advisor::{Advisor, SavedDesign};
 use shardlab_advisor_cli::servers::{Package, Postgres, free_ports};
-use shardlab_record::{Proxy, Recording, Summary, TransactionMode, Upstream, ValuePolicy};
+use shardlab_record::{
+    AcceptedFindings, Policy, Proxy, Recording, Sink, Summary, TransactionMode, Upstream,
+    ValuePolicy,
+};
+use shardlab_routing::{Category, Route};
 use shardlab_test_scale::report_skipped;
 use std::fs;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, chown};
@@ -34,13 +39,24 @@ pub(crate) struct Recorded {
 impl TestProxy {
     /// `query` is the part of the upstream's URL after the question mark.
     pub(crate) fn start(upstream_port: u16, query: &str, policy: ValuePolicy) -> Self {
+        Self::start_with_sinks(upstream_port, query, policy, Vec::new())
+    }
+
+    /// The `sinks` receive the same events as the recording.
+    pub(crate) fn start_with_sinks(
+        upstream_port: u16,
+        query: &str,
+        policy: ValuePolicy,
+        mut sinks: Vec<Arc<dyn Sink>>,
+    ) -> Self {
         let upstream =
             Upstream::from_url(&format!("postgresql://127.0.0.1:{upstream_port}?{query}"));
         let directory = tempfile::tempdir().unwrap();
         let recording =
             Arc::new(Recording::create(&directory.path().join("file"), policy).unwrap());
         let proxy = Proxy::bind(0).unwrap();
-        let (port, stop, sink) = (proxy.address().port(), proxy.stop_flag(), recording.clone());
+        sinks.push(recording.clone());
+        let (port, stop, sink) = (proxy.address().port(), proxy.stop_flag(), Arc::new(sinks));
         let thread = thread::spawn(|| proxy.run(upstream.unwrap(), TransactionMode::Server, sink));
         Self { port, recording, directory, stop, thread }
     }
@@ -73,6 +89,18 @@ impl Recorded {
 pub(crate) fn read_input(schema: &str, recording: &[u8]) -> Input {
     let schema = InMemoryFile { name: "schema", bytes: schema.as_bytes() };
     read_all(&[schema, InMemoryFile { name: "recording", bytes: recording }]).unwrap()
+}
+
+/// The recommended design, after a round trip through its file.
+pub(crate) fn saved_design(advisor: &Advisor) -> SavedDesign {
+    let file = SavedDesign::new(advisor, &advisor.ranking.candidates[0].design).to_file();
+    serde_json::from_str(&file.text).unwrap()
+}
+
+pub(crate) fn default_policy() -> Policy {
+    let routes = [Route::Refused, Route::Scatter].map(Category::Statement);
+    let fail_on = routes.into_iter().chain([Category::CrossShardWrite]).collect();
+    Policy { fail_on, accepted: AcceptedFindings::default() }
 }
 
 /// A server on loopback, whose superuser logs in with SCRAM.

@@ -1,6 +1,7 @@
 //! Integration tests of the recording proxy, linked as one binary.
 
 mod applications;
+mod check;
 mod harness;
 mod messages;
 mod postgres;
