@@ -147,7 +147,10 @@ fn a_join_whose_sides_both_give_the_key_is_not_blamed() {
         join refunds on order_id = b.id where a.shop_id = $1 and b.shop_id = $2";
     let pins = vec![pin_key("orders", "shop_id"), pin_key("refunds", "shop_id")];
     let advice = advise(input(SHOP, vec![template(sql, 1)]), pins).report().queries.remove(0);
-    assert!(advice.problem.starts_with("Rows of refunds"), "{advice:?}");
+    assert!(
+        advice.problem.starts_with("Rows of orders are combined with rows of refunds"),
+        "{advice:?}"
+    );
 }
 
 #[test]

@@ -324,7 +324,8 @@ fn two_computed_keys_share_a_shard_only_by_chance() {
         let input = traced_input(PAIRS, templates, vec![vec![call(0, &[1, 2])]]);
         let advisor = advise(input, vec![pin_key("t", "a")]);
         let estimated = &advisor.ranking.candidates[0].estimated;
-        assert_close(estimated.single_shard_share.unwrap(), 0.25);
+        assert_close(estimated.routes[&Route::SeveralKeys], 1.0);
+        assert_close(estimated.shards_per_call.unwrap(), 1.75);
         assert_close(estimated.cross_shard_share.unwrap(), 0.75);
     }
 }

@@ -7,6 +7,7 @@ use super::outputs::{advisor, outputs, text_of};
 use super::rehearsal::Rehearsal;
 use shardlab_advisor::input::{InMemoryFile, read_all, redact};
 use shardlab_advisor::model::{Input, Target};
+use shardlab_advisor::simulate;
 use shardlab_advisor_cli::verify::Experiment;
 
 const SCHEMA: &str = "create table members (org_id bigint not null, id bigint not null, \
@@ -125,7 +126,7 @@ fn no_format_of_a_workload_leaks() {
         let input = read(&[SCHEMA, workload]).expect(workload);
         assert!(input.workload.templates.len() > 10, "{workload}");
         let report = check_outputs(&input, *target);
-        assert!(report.contains("calls failed") && report.contains("syntax error"), "{report}");
+        assert!(report.contains("syntax error"), "{report}");
     }
 }
 
@@ -138,12 +139,20 @@ fn no_format_of_rows_or_statistics_leaks() {
 }
 
 #[test]
-fn a_failed_call_is_reported_by_its_template_and_sqlstate() {
+fn a_failed_call_is_described_by_its_sqlstate_alone() {
     let log = STATEMENTS[..3].join(";\n") + ";\n";
-    let report = check_outputs(&read(&[SCHEMA, &log.repeat(34)]).unwrap(), Target::Postgres);
-    let expected = "`update members set email = $1 where org_id = $2 and id = $3` failed: \
-                    unique violation (SQLSTATE 23505)";
-    assert!(report.contains(expected), "{report}");
+    let advisor = advisor(&read(&[SCHEMA, &log.repeat(34)]).unwrap(), Target::Postgres);
+    let design = &advisor.ranking.candidates[0].design;
+    let dataset = simulate::dataset(&advisor, design).unwrap();
+    let mut cluster = simulate::load(&advisor, design, &dataset).unwrap();
+    let calls = dataset.transactions.iter().flatten();
+    let errors = calls.filter_map(|call| cluster.run(&call.sql).err());
+    let failures: Vec<String> = errors.map(|error| simulate::describe_failure(&error)).collect();
+    assert!(
+        failures.iter().any(|text| text == "unique violation (SQLSTATE 23505)"),
+        "{failures:?}"
+    );
+    assert_no_secret("the failures", &failures.join(" "));
 }
 
 #[test]

@@ -36,9 +36,10 @@ fn a_saas_is_sharded_by_tenant() {
     ];
     let advisor = advise(input(SAAS, &statements));
     assert_advice(&advisor, &format!("{BY_ACCOUNT} users=account_id/email"));
-    // Statements count as they are written, although the key could be added to them.
+    // Statements count as they are written, although the key could be added to them. The
+    // search by email scatters too, until the application reads the lookup table.
     let scatter = advisor.ranking.candidates[0].estimated.scatter_share.unwrap();
-    assert!((scatter - 1600.0 / 4300.0).abs() < 1e-9, "{scatter}");
+    assert!((scatter - 1800.0 / 4300.0).abs() < 1e-9, "{scatter}");
 }
 
 #[test]

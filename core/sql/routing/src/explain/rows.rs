@@ -2,12 +2,18 @@
 
 use super::{Explainer, Finding};
 use crate::shape::{Access, Binding, Operation};
-use crate::{Keys, Reach, Route};
+use crate::{Keys, Reach, Refusal, Route, Step};
 use alloc::{format, string::String, vec::Vec};
 
 impl Explainer<'_> {
     pub(super) fn row_findings(&self) -> Vec<Finding> {
-        let mut findings = Vec::new();
+        // A join comes first, because fixing it may also give a table the key that it lacks. A
+        // lookup join and a refused one have findings of their own.
+        let is_lookup = |step: &Step| matches!(step.reach, Reach::Join { .. });
+        let is_refused = |refusal: &Refusal| matches!(refusal, Refusal::Join { .. });
+        let is_explained =
+            self.plan.steps.iter().any(is_lookup) || self.plan.refusals.iter().any(is_refused);
+        let mut findings = Vec::from_iter(self.separate_sites().filter(|_| !is_explained));
         // Tables that share a site need only one filter, so one of them is reported.
         let mut reported_sites = Vec::new();
         for (access, step) in self.shape.accesses.iter().zip(&self.plan.steps) {
@@ -17,11 +23,6 @@ impl Explainer<'_> {
                 reported_sites.push((step.site, step.reach));
                 findings.push(finding);
             }
-        }
-        let has_lookup_join =
-            self.plan.steps.iter().any(|step| matches!(step.reach, Reach::Join { .. }));
-        if self.plan.refusals.is_empty() && !has_lookup_join {
-            findings.extend(self.separate_sites());
         }
         findings
     }
@@ -170,9 +171,10 @@ impl Explainer<'_> {
         let all = (0..steps.len()).flat_map(|right| (0..right).map(move |left| (left, right)));
         let (left, right) =
             joined.filter(are_apart).min().or_else(|| all.filter(are_apart).min())?;
+        let route = steps[left].reach.route().max(steps[right].reach.route());
         let (left, right) = (&accesses[left], &accesses[right]);
         Some(Finding {
-            route: Route::SeveralKeys,
+            route: route.max(Route::SeveralKeys),
             problem: format!(
                 "Rows of {} are combined with rows of {} across shards.",
                 self.name(left),
