@@ -86,7 +86,7 @@ impl RecordArgs {
             let saved: SavedDesign = serde_json::from_str(json).map_err(|error| {
                 format!("expected the design.json of `shardlab advise`: {error}")
             })?;
-            Ok(DesignCheck::new(saved.into_routed()?))
+            DesignCheck::start(saved)
         })
     }
 

@@ -7,6 +7,9 @@
 //! For example, if `orders` is sharded by `tenant_id`, all calls of `SELECT * FROM orders WHERE
 //! id = $1` form one finding in the category `scatter`, which fails the run by default.
 //!
+//! The analysis has a thread of its own, because a schema's syntax trees cannot be shared between
+//! threads. Its queue is bounded, so a slow analysis delays the clients but never skips a call.
+//!
 //! Invariant: the values of calls are only compared in memory, and never reach the report.
 
 mod accepted;
@@ -15,23 +18,34 @@ mod verdict;
 pub use accepted::AcceptedFindings;
 pub use verdict::{Policy, Verdict};
 
-use crate::{Call, Event, Sink, UnanalyzedReason, lock};
-use shardlab_advisor::access::RoutedDesign;
+use crate::{Call, Event, Sink, UnanalyzedReason};
+use shardlab_advisor::{SavedDesign, access::RoutedDesign};
 use shardlab_routing::{Category, Entry, Schema, Shape, Tally, TransactionLog};
 use std::collections::{BTreeSet, HashMap};
-use std::sync::Mutex;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
+use std::thread;
 
 /// The limit on the total length of the templates whose shapes are cached.
 const MAX_CACHED_TEMPLATE_BYTES: usize = 1 << 20;
+const MAX_QUEUED_REQUESTS: usize = 32;
 
 /// The sink that routes live traffic under one design.
 pub struct DesignCheck {
-    design: RoutedDesign,
-    state: Mutex<State>,
+    /// The name of the target.
+    target: &'static str,
+    requests: SyncSender<Request>,
 }
 
-#[derive(Default)]
-struct State {
+/// A message to the thread of the analysis.
+enum Request {
+    Consume { session: u64, event: Event },
+    Report { reply: Sender<Observed> },
+}
+
+/// The state of that thread.
+struct Analysis {
+    design: RoutedDesign,
     observed: Observed,
     /// The open transactions, by session.
     transactions: HashMap<u64, TransactionLog>,
@@ -57,36 +71,72 @@ struct ShapeCache {
 }
 
 impl DesignCheck {
-    #[must_use]
-    pub fn new(design: RoutedDesign) -> Self {
-        Self { design, state: Mutex::default() }
+    /// Fails if the design is inconsistent. The error may quote names from it.
+    pub fn start(saved: SavedDesign) -> Result<Self, String> {
+        // The thread must prepare its own copy, so this one serves only to find errors.
+        let target = saved.clone().into_routed()?.router().abilities.name;
+        let (requests, queue) = mpsc::sync_channel(MAX_QUEUED_REQUESTS);
+        let analyze = move || saved.into_routed().map(|design| Analysis::new(design).run(&queue));
+        thread::Builder::new().spawn(analyze).map_err(|error| error.to_string())?;
+        Ok(Self { target, requests })
     }
 
     /// Judges the traffic so far. Stopping the proxy ends the transactions that are still open.
     #[must_use]
     pub fn verdict(&self, policy: Policy) -> Verdict {
-        let target = self.design.router().abilities.name;
-        Verdict::new(target, lock(&self.state).observed.clone(), policy)
+        let (reply, response) = mpsc::channel();
+        let _ = self.requests.send(Request::Report { reply });
+        let observed = response.recv().expect("the analysis runs as long as the check exists");
+        Verdict::new(self.target, observed, policy)
     }
 }
 
 impl Sink for DesignCheck {
     fn consume(&self, session: u64, event: Event) {
-        let state = &mut *lock(&self.state);
-        match event {
-            Event::Call(call) => state.add_call(&self.design, session, &call),
-            Event::TransactionEnd => {
-                let log = state.transactions.remove(&session).unwrap_or_default();
-                state.observed.tally.add_transaction(&log);
-            }
-            Event::Unanalyzed(reason) => state.observed.add_unanalyzed(reason),
-            Event::Rejected => state.observed.rejected += 1,
-        }
+        // If the analysis had ended, `verdict` would fail. The client must not be affected.
+        let _ = self.requests.send(Request::Consume { session, event });
     }
 }
 
-impl State {
-    fn add_call(&mut self, design: &RoutedDesign, session: u64, call: &Call) {
+impl Analysis {
+    fn new(design: RoutedDesign) -> Self {
+        Self {
+            design,
+            observed: Observed::default(),
+            transactions: HashMap::new(),
+            shapes: ShapeCache::default(),
+        }
+    }
+
+    fn run(mut self, queue: &Receiver<Request>) {
+        for request in queue {
+            match request {
+                Request::Consume { session, event } => self.consume(session, event),
+                Request::Report { reply } => drop(reply.send(self.observed.clone())),
+            }
+        }
+    }
+
+    fn consume(&mut self, session: u64, event: Event) {
+        match event {
+            Event::Call(call) => {
+                // A bug in the analysis of one statement must not cost the report on all others.
+                if catch_unwind(AssertUnwindSafe(|| self.add_call(session, &call))).is_err() {
+                    let reason = "The analysis failed, which is a bug in Shardlab.";
+                    self.observed.tally.add_failure(Category::NotAnalyzed, &call.template, reason);
+                }
+            }
+            Event::TransactionEnd => {
+                let log = self.transactions.remove(&session).unwrap_or_default();
+                self.observed.tally.add_transaction(&log);
+            }
+            Event::Unanalyzed(reason) => self.observed.add_unanalyzed(reason),
+            Event::Rejected => self.observed.rejected += 1,
+        }
+    }
+
+    fn add_call(&mut self, session: u64, call: &Call) {
+        let design = &self.design;
         let Observed { tally, uses_design, .. } = &mut self.observed;
         match self.shapes.get(&design.schema, &call.template) {
             Ok(shape) => {

@@ -124,7 +124,7 @@ fn check_against_design(
     advisor: &Advisor,
     statements: u64,
 ) {
-    let check = Arc::new(DesignCheck::new(saved_design(advisor).into_routed().unwrap()));
+    let check = Arc::new(DesignCheck::start(saved_design(advisor)).unwrap());
     let values = ValuePolicy::new(/* keeps_values */ false);
     let proxy = TestProxy::start_with_sinks(server.port, "", values, vec![check.clone()]);
     run(application, server, proxy.port, "checked");

@@ -30,13 +30,13 @@ fn design() -> SavedDesign {
         global_indexes: Some(Vec::new()),
         placement: None,
     });
-    let input = read_input(SCHEMA, format!("{LOCAL};").as_bytes());
+    let input = read_input(SCHEMA, b"delete from orders;");
     saved_design(&Advisor::new(input, Options { pins: pins.into(), ..Options::default() }).unwrap())
 }
 
 /// Runs statements that are separated by semicolons, each as a Query of its own.
 fn run(mode: TransactionMode, script: &str, policy: Policy) -> Verdict {
-    let check = DesignCheck::new(design().into_routed().unwrap());
+    let check = DesignCheck::start(design()).unwrap();
     let mut tracker = Tracker::new(mode);
     let mut status = "idle";
     for sql in script.split("; ") {
@@ -79,7 +79,24 @@ fn the_report_groups_statements_and_shows_no_values() {
         "{LOCAL}; select * from users where id + 0 in (4711, 2) /* confidential */; \
          select * from users where id + 0 in (1, 2, 3); select * from gone where a = 'confidential'"
     ));
-    let expected = "EXPECTED";
+    let expected = "Routes under the design, on postgres_fdw
+One shard: 1 of 4 statements
+
+Scatter: 2 of 4
+  2 calls
+    select * from users where id + $1 in ($2, $3)
+    Without a value for users.id, it goes to every shard.
+    Add users.id = ?, or run it on an analytics copy if it must cover all rows.
+
+Not analyzed: 1 of 4
+  1 call
+    select * from gone where a = $1
+    It was not understood: table `gone` is not in the schema.
+
+The check failed on 2 findings. To tolerate a finding, copy its line to the file of --accept:
+  scatter b152ad9c483ba16e  # select * from users where id + $1 in ($2, $3)
+  not-analyzed be21a95f70dbfef7  # select * from gone where a = $1
+";
     assert_eq!(verdict.to_string(), expected);
     assert!(!verdict.has_passed());
 }
@@ -122,7 +139,7 @@ fn a_wrapped_test_passes_with_savepoints_but_a_real_transaction_does_not() {
 #[test]
 fn the_transactions_of_concurrent_sessions_are_kept_apart() {
     let passes = |sessions: [u64; 2]| {
-        let check = DesignCheck::new(design().into_routed().unwrap());
+        let check = DesignCheck::start(design()).unwrap();
         for (session, id) in sessions.into_iter().zip(["1", "2"]) {
             let template = "delete from users where id = $1".into();
             let call = Call { transaction: 0, template, arguments: vec![id.into()] };
@@ -239,7 +256,14 @@ fn a_damaged_line_of_accepted_findings_is_refused() {
 
 #[test]
 fn a_saved_design_has_no_rows() {
-    assert!(!read_input(SCHEMA, b"table users;").schema.table("users").unwrap().sample.is_empty());
+    assert!(
+        !read_input(SCHEMA, b"delete from orders;")
+            .schema
+            .table("users")
+            .unwrap()
+            .sample
+            .is_empty()
+    );
     assert!(!design().to_file().text.contains("confidential"));
 }
 
