@@ -27,8 +27,8 @@ pub(super) fn advice(advisor: &Advisor) -> Option<IsolationAdvice> {
     let sentences = [
         gain(placed, tenant.relief, advisor.options.shards),
         fit(&advisor.load, &tenant, &placed.table),
-        "The other figures and the export describe the design before the move. The steps below \
-         are an outline, and have not been run."
+        "The throughput assumes the move and a large enough server, whereas the other figures and \
+         the export describe the design before it. The steps below are an outline, and have not been run."
             .into(),
     ];
     let mut steps = vec![find_tenant(advisor.options.target, placed, tenant.relief.measure)];

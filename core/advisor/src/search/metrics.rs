@@ -130,14 +130,31 @@ impl CostModel<'_> {
             data_skew: rows.map(|load| load.skew(shards)),
             load_skew,
             largest_tenant_share,
-            saturation_throughput: shards_per_call.map(|mean| {
-                // Without a log, the only known imbalance is that of the unsharded tables.
-                let with_first_shard = first_shard_share + (mean - first_shard_share) / shards;
-                let busiest_shard_share =
-                    load_skew.map_or(with_first_shard, |skew| skew * mean / shards);
-                1.0 / busiest_shard_share.min(1.0)
-            }),
+            saturation_throughput: shards_per_call
+                .map(|mean| self.throughput(state, mean, first_shard_share)),
         }
+    }
+
+    /// The rate of calls at which the busiest shard saturates, as a multiple of one server's. If a
+    /// shard sees a quarter of the calls, the cluster takes four times as many as one server.
+    ///
+    /// A tenant that the design isolates is left out, since its server is sized separately.
+    fn throughput(&self, state: &[usize], shards_per_call: f64, first_shard_share: f64) -> f64 {
+        let shards = self.space.profile.shards();
+        let busiest_shard_share = match self.call_load(state, shards_per_call) {
+            // Without a log, the only known imbalance is that of the unsharded tables.
+            None => first_shard_share + (shards_per_call - first_shard_share) / shards,
+            Some(load) => {
+                let with_tenant = load.skew(shards) / shards;
+                let isolated =
+                    self.large_tenant(state).and_then(|tenant| self.key(state, tenant.table));
+                let relief =
+                    isolated.and_then(|key| load.relief(key.group, shards, Measure::Calls));
+                shards_per_call * relief.map_or(with_tenant, |relief| relief.busiest_after)
+            }
+        };
+        // The tenant may have nearly all calls, but no cluster outperforms the sum of its servers.
+        (1.0 / busiest_shard_share).clamp(1.0, shards)
     }
 
     /// The expected share of the sampled transactions that span shards; `None` without a log.

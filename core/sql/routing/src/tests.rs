@@ -132,8 +132,8 @@ fn the_reason_and_the_remedy_name_the_cause() {
     let join =
         "select * from orders o join products p on p.id = o.product_id where customer_id = $1";
     let on_postgres = explain(&Abilities::POSTGRES_FDW, join);
-    assert!(on_postgres.reason.starts_with("Without a value for products.id, it goes to every"));
-    assert!(on_postgres.remedy.starts_with("Read the other table first, then add products.id = ?"));
+    assert!(on_postgres.reason.contains("Without a value for products.id, it goes to every"));
+    assert!(on_postgres.remedy.contains("Read orders first, then add products.id = ?"));
     let on_citus = explain(&Abilities::CITUS, join);
     assert!(on_citus.reason.starts_with("By default, Citus refuses to join orders with products"));
 

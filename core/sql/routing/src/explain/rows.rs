@@ -126,10 +126,9 @@ impl Explainer<'_> {
             format!("Hashing scatters a range of {key}; list its values with IN if they are few.")
         } else if let Some(columns) = table.unique_key(|column| given.contains(&column)) {
             format!("Pass {key} along with {}, and add {filter}.", self.columns(access, columns))
-        } else if self.is_key_joined_to_filtered_table(access) {
-            format!(
-                "Read the other table first, then add {filter} with the values that it returns."
-            )
+        } else if let Some(source) = self.source_of_key(access) {
+            let source = self.name(source);
+            format!("Read {source} first, then add {filter} with the values that it returns.")
         } else if is_write {
             format!("Add {filter} and run it once for each value, so that it commits on one shard.")
         } else if !given.is_empty() {
@@ -142,11 +141,11 @@ impl Explainer<'_> {
         }
     }
 
-    /// Whether the application could perform the lookup join that the target lacks.
-    fn is_key_joined_to_filtered_table(&self, access: &Access) -> bool {
+    /// The access from whose rows the application could take the key, in place of a lookup join.
+    fn source_of_key(&self, access: &Access) -> Option<&Access> {
         let others = self.shape.accesses.iter().zip(&self.plan.steps);
-        let mut filtered = others.filter(|(_, step)| matches!(step.reach, Reach::Key(_)));
-        filtered.any(|(other, _)| self.is_key_joined_with(access, other))
+        let filtered = others.filter(|(_, step)| matches!(step.reach, Reach::Key(_)));
+        filtered.map(|(other, _)| other).find(|other| self.is_key_joined_with(access, other))
     }
 
     /// Whether each column of the shard key of `keyed` is equated with some column of `other`.
