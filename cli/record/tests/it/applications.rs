@@ -130,11 +130,10 @@ fn check_against_design(
     run(application, server, proxy.port, "checked");
     proxy.stop();
     let report = check.verdict(default_policy()).to_string();
-    println!("{report}");
-    assert!(report.contains(&format!(" of {statements} statements")));
-    assert!(!report.contains("not understood") && !report.contains("confidential"));
-    // The 40 orders each stay with one tenant, so no finding may have that many calls.
-    assert!(!report.contains("  40 calls"));
+    assert!(report.contains(&format!(" of {statements} statements")), "{report}");
+    assert!(!report.contains("not understood") && !report.contains("confidential"), "{report}");
+    // The 40 orders each stay with one tenant, so no finding may have that count.
+    assert!(!report.contains("\n  40 "), "{report}");
 }
 
 fn check_advice(mut advisor: Advisor, orders_table: &str, tenant_column: &str) {

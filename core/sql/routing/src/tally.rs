@@ -32,6 +32,8 @@ const MAX_SHOWN_ENTRIES: usize = 10;
 const MAX_TRANSACTION_FINGERPRINTS: usize = 1_000;
 /// A report abbreviates a longer list of plain output columns, as ORMs write them.
 const MAX_SHOWN_COLUMN_BYTES: usize = 40;
+/// A report shows this much from each end of a longer statement, such as a bulk INSERT.
+const SHOWN_END_BYTES: usize = 250;
 const ELLIPSIS: &str = "...";
 
 /// The statements and transactions of one run, grouped by category and text. `Display` formats
@@ -239,10 +241,12 @@ impl Entry {
         self.fingerprint == OTHERS_FINGERPRINT
     }
 
-    /// The text with an ellipsis in place of each long list of output columns.
+    /// The text with an ellipsis in place of a long list of output columns, and of the middle of a
+    /// statement that is still long.
     #[must_use]
     pub fn short_text(&self) -> String {
-        self.text.lines().map(without_column_list).collect::<Vec<_>>().join("\n")
+        let lines = self.text.lines().map(|sql| without_middle(without_column_list(sql)));
+        lines.collect::<Vec<_>>().join("\n")
     }
 
     /// Keeps the explanation of the first call. Names in it come from the user's schema.
@@ -276,6 +280,14 @@ fn without_column_list(sql: &str) -> String {
         }
         _ => sql.into(),
     }
+}
+
+fn without_middle(mut sql: String) -> String {
+    if sql.len() > 2 * SHOWN_END_BYTES + ELLIPSIS.len() {
+        let end = sql.floor_char_boundary(sql.len() - SHOWN_END_BYTES);
+        sql.replace_range(sql.floor_char_boundary(SHOWN_END_BYTES)..end, ELLIPSIS);
+    }
+    sql
 }
 
 /// A hash that is equal for templates that differ only in spacing, in the numbers and casts of their
@@ -318,15 +330,19 @@ impl Tally {
                 0 => writeln!(f)?,
                 calls => writeln!(f, " ({calls} accepted)")?,
             }
-            write_entries(f, &others)?;
+            write_entries(
+                f,
+                &others,
+                if category.is_transaction() { "transaction" } else { "call" },
+            )?;
         }
         Ok(())
     }
 }
 
-fn write_entries(f: &mut fmt::Formatter<'_>, entries: &[&Entry]) -> fmt::Result {
+fn write_entries(f: &mut fmt::Formatter<'_>, entries: &[&Entry], unit: &str) -> fmt::Result {
     for entry in entries.iter().take(MAX_SHOWN_ENTRIES) {
-        writeln!(f, "  {}", pluralize(entry.calls, "call"))?;
+        writeln!(f, "  {}", pluralize(entry.calls, unit))?;
         let text = entry.short_text();
         let explanation =
             [&*entry.reason, &*entry.remedy].into_iter().filter(|line| !line.is_empty());

@@ -233,3 +233,10 @@ fn a_report_abbreviates_only_a_plain_list_of_columns() {
     let report = counted.to_string();
     assert!(report.contains("select ... from orders") && report.contains("now()"), "{report}");
 }
+
+#[test]
+fn a_report_shows_both_ends_of_a_long_statement() {
+    let sql = alloc::format!("select * from orders where id in ({}$1) limit 9", "$1, ".repeat(300));
+    let report = tally(&[&[(&sql, &[])]]).to_string();
+    assert!(report.len() < sql.len() && report.contains("$1) limit 9"), "{report}");
+}
