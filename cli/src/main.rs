@@ -59,8 +59,8 @@ enum Command {
     /// in front of PostgreSQL.
     ///
     /// Give the command that runs the tests after `--`. Alternatively, point the application at the
-    /// proxy, and press Ctrl-C when it is done. Authentication is passed through. Values are replaced
-    /// with pseudonyms unless --values is given, and passwords are never stored.
+    /// proxy, and press Ctrl-C when it is done. Authentication is passed through. Values are
+    /// replaced with pseudonyms unless --values is given, and passwords are never stored.
     ///
     /// Exits with 1 if the check of --design fails or nothing was recorded, and with 3 if the
     /// command fails or is interrupted.

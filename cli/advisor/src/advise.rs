@@ -31,8 +31,8 @@ pub struct AdviseArgs {
     /// Do not simulate how the target's hash places a sample of rows.
     #[arg(long)]
     no_simulation: bool,
-    /// Write the target's definitions, a runbook, an HTML report, a scenario and design.json to this
-    /// directory.
+    /// Write the target's definitions, a runbook, an HTML report, a scenario and design.json to
+    /// this directory.
     #[arg(long, value_name = "DIR")]
     export: Option<PathBuf>,
     /// Exit with 1 if more than this share of the calls, such as `5%`, scatters under the saved

@@ -1,6 +1,6 @@
 //! `shardlab record`: a proxy in front of a real PostgreSQL server, which records an application's
-//! statements for the advisor, or checks them against a design. `docs/design/recording.md` gives the
-//! reasons for its own design.
+//! statements for the advisor, or checks them against a design. `docs/design/recording.md` gives
+//! the reasons for its own design.
 //!
 //! The proxy copies bytes between each client and the server, and only watches them. Whatever it
 //! fails to understand therefore costs a line of the recording, and never affects the application.
@@ -11,8 +11,8 @@
 //! - A `Sink` consumes the events of all connections. `recording` is the sink that writes a file,
 //!   after `privacy` has replaced the values, with the help of `secrets`. `check` is the sink that
 //!   routes the calls under a design.
-//! - `command` connects these parts as its `arguments` say, and prints the `summary` at exit. `child`
-//!   runs the user's tests in the meantime.
+//! - `command` connects these parts as its `arguments` say, and prints the `summary` at exit.
+//!   `child` runs the user's tests in the meantime.
 //!
 //! The crate `shardlab_advisor` defines *template* and *call*. These terms are local:
 //!

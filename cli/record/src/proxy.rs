@@ -220,7 +220,8 @@ impl Relay {
         }));
         if outcome.is_err() {
             tracker.lose_track();
-            // The statement must be counted even if it was the session's last, or a check would pass.
+            // The statement must be counted even if it was the session's last, or a check would
+            // pass.
             let event = Event::Unanalyzed(UnanalyzedReason::LostTrack);
             let _ = catch_unwind(AssertUnwindSafe(|| self.sink.consume(self.session, event)));
         }

@@ -1,4 +1,5 @@
-//! `shardlab record` as a process: its exit status, its crash and its file. The test plays the server.
+//! `shardlab record` as a process: its exit status, its crash and its file. The test plays the
+//! server.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
