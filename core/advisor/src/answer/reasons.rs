@@ -15,7 +15,7 @@ use super::questions::{Ties, describe_placement};
 use super::{list, percent, total_calls, understood_calls};
 use crate::Advisor;
 use crate::model::{Basis, Design, Evidence, Placement, Reason, Table, TableDesign};
-use crate::search::{Grounds, KeyUse, Size};
+use crate::search::{Grounds, KeyUse, Size, is_migration_history};
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 use shardlab_capacity::format_bytes;
@@ -211,6 +211,9 @@ fn for_whole_table(
     grounds: &Grounds,
     coverage: &Coverage,
 ) -> Support {
+    if is_migration_history(&table.name) {
+        return guess("The name is that of a migration tool's own table, which stays small.");
+    }
     let has_statements = coverage.understood_calls > 0.0;
     let writes = match grounds.write_share {
         None if !has_statements => "its writes are unknown".into(),

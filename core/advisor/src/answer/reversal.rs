@@ -113,7 +113,10 @@ impl<'a> Contest<'a> {
 
     /// Says why the runner-up is second, or what would make it win.
     fn condition(&self) -> String {
-        let gap = self.gap();
+        let (gap, options) = (self.gap(), &self.advisor.options);
+        if !self.runner_up.evaluation.obeys_pins && options.pins.is_empty() {
+            return format!("It cannot win, because {} shards every table.", options.target.name());
+        }
         if gap < -EPSILON && !self.runner_up.evaluation.obeys_pins {
             return "It costs less, and is second only because it does not follow your pins."
                 .into();

@@ -36,6 +36,11 @@ const DOCUMENTS: &str = "body content html payload";
 /// Whole column names that mean something different in each table.
 const GENERIC_NAMES: &str =
     "id uuid guid key hash code name no nr number oid version pk parentid recid recordid rowid";
+/// The tables in which well-known tools record the schema migrations that they have applied.
+const MIGRATION_HISTORIES: &str = "__drizzle_migrations __efmigrationshistory _prisma_migrations \
+    _sqlx_migrations alembic_version ar_internal_metadata databasechangelog databasechangeloglock \
+    django_migrations flyway_schema_history goose_db_version knex_migrations knex_migrations_lock \
+    schema_migrations sequelizemeta";
 /// People who act on rows.
 const ACTORS: &str = "admin agent author employee member person staff user";
 
@@ -106,6 +111,11 @@ pub(super) fn is_label(name: &str) -> bool {
 /// Whether the name denotes a person who acts on rows, such as a user or an author.
 pub(super) fn is_actor(name: &str) -> bool {
     has_noun_among(name, ACTORS)
+}
+
+/// Whether a table belongs to a tool for schema migrations, as `django_migrations` does.
+pub(crate) fn is_migration_history(table: &str) -> bool {
+    MIGRATION_HISTORIES.split(' ').any(|name| name.eq_ignore_ascii_case(table))
 }
 
 /// Whether a column has the name of the table that it refers to, and no other word but a suffix.

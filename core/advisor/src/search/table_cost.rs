@@ -229,6 +229,10 @@ impl<'a> Pricer<'a> {
     /// calls.
     pub(super) fn unsharded(&self, table: usize) -> TableCost {
         let profile = &self.space.profile;
+        // A recording of tests uses such a table far more often than production does.
+        if names::is_migration_history(&profile.tables[table].name) {
+            return TableCost::default();
+        }
         let data_share = self.space.data_shares[table];
         let call_share = profile.share(profile.usage[table].calls);
         // A small, quiet table that shares no key with others does no harm on the first shard.

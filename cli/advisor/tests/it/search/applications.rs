@@ -43,6 +43,21 @@ fn a_saas_is_sharded_by_tenant() {
 }
 
 #[test]
+fn the_tables_of_migration_tools_stay_whole() {
+    let schema = format!(
+        "{SAAS} create table django_migrations (id bigserial primary key, app text, name text);
+        create table knex_migrations_lock (index serial primary key, is_locked int);"
+    );
+    let statements = [
+        (30, "insert into django_migrations (app, name) values ($1, $2)"),
+        (1, "select * from django_migrations"),
+        (50, "select * from projects where account_id = $1"),
+    ];
+    let advisor = advise(input(&schema, &statements));
+    assert_advice(&advisor, "django_migrations=unsharded knex_migrations_lock=unsharded");
+}
+
+#[test]
 fn order_items_follow_the_customer() {
     let schema = "
         create table customers (id serial primary key, name text);
