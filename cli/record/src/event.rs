@@ -1,5 +1,7 @@
 //! The stream of calls and transactions that the proxy observes.
 
+use std::sync::Arc;
+
 /// Something that happened in one session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
@@ -29,7 +31,11 @@ pub enum UnanalyzedReason {
     Copy,
     /// A DO block or a call through the fast-path interface.
     Procedural,
+    /// REFRESH MATERIALIZED VIEW, which runs a query that only the server has.
+    ViewRefresh,
     TooLarge,
+    /// The COMMIT of a transaction that was too long to hold back, and has been recorded in parts.
+    SplitTransaction,
     /// The text is not UTF-8, or its tokens or statements cannot be delimited reliably.
     Unreadable,
     UnknownPreparedStatement,
@@ -44,7 +50,9 @@ impl UnanalyzedReason {
         match self {
             Self::Copy => "COPY",
             Self::Procedural => "DO block or fast-path function call",
+            Self::ViewRefresh => "REFRESH MATERIALIZED VIEW",
             Self::TooLarge => "too large",
+            Self::SplitTransaction => "COMMIT of a long transaction that --savepoints has split",
             Self::Unreadable => "unknown encoding or syntax",
             Self::UnknownPreparedStatement => "unknown prepared statement",
             Self::LostTrack => "unexpected sequence of messages",
@@ -57,4 +65,15 @@ pub trait Sink: Send + Sync {
     /// Receives the events of each session in order. Different sessions call this concurrently. The
     /// client gets the response that caused an event only after this has returned.
     fn consume(&self, session: u64, event: Event);
+}
+
+/// Several sinks, each of which receives every event.
+impl Sink for Vec<Arc<dyn Sink>> {
+    fn consume(&self, session: u64, event: Event) {
+        let Some((last, others)) = self.split_last() else { return };
+        for sink in others {
+            sink.consume(session, event.clone());
+        }
+        last.consume(session, event);
+    }
 }

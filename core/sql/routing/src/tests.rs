@@ -132,8 +132,8 @@ fn the_reason_and_the_remedy_name_the_cause() {
     let join =
         "select * from orders o join products p on p.id = o.product_id where customer_id = $1";
     let on_postgres = explain(&Abilities::POSTGRES_FDW, join);
-    assert!(on_postgres.reason.starts_with("Without a value for products.id, it goes to every"));
-    assert!(on_postgres.remedy.starts_with("Read the other table first, then add products.id = ?"));
+    assert!(on_postgres.reason.contains("Without a value for products.id, it goes to every"));
+    assert!(on_postgres.remedy.contains("Read orders first, then add products.id = ?"));
     let on_citus = explain(&Abilities::CITUS, join);
     assert!(on_citus.reason.starts_with("By default, Citus refuses to join orders with products"));
 
@@ -182,6 +182,7 @@ fn a_transaction_is_judged_by_its_keys_and_not_by_their_shards() {
     // Equal values in tables that are not co-located are a coincidence.
     assert!(writes_several(&[(rename, &["1", "'a'"]), (reprice, &["1", "5"])]));
     assert!(!writes_several(&[(new_product, &["5"]), (reprice, &["7", "6"])]));
+    assert!(writes_several(&[(reprice, &["7", "6"]), (new_product, &["5"])]));
     assert!(writes_several(&[(new_product, &["5"]), (new_product, &["5"])]));
 }
 
@@ -208,4 +209,34 @@ Scatter: 2 of 3
     Add orders.customer_id = ? if it is known; otherwise keep a lookup table by id.
 ";
     assert_eq!(counted.to_string(), expected);
+}
+
+#[test]
+fn batches_are_grouped_whatever_their_casts_and_constants() {
+    let counted = tally(&[
+        &[("insert into products values ($1::int, $2), ($3::int, NULL)", &[])],
+        &[("insert into products values ($1::int, NULL), ($2::int, $3), ($4::int, DEFAULT)", &[])],
+        &[("select * from orders where total is null", &[])],
+        &[("select * from orders where total is true", &[])],
+    ]);
+    assert_eq!(counted.entries(Category::Statement(Route::SeveralKeys)).len(), 1);
+    assert_eq!(counted.entries(Category::Statement(Route::Scatter)).len(), 2);
+}
+
+#[test]
+fn a_report_abbreviates_only_a_plain_list_of_columns() {
+    let columns = "orders.customer_id, orders.id, orders.product_id";
+    let counted = tally(&[
+        &[(&alloc::format!("select {columns} from orders"), &[])],
+        &[(&alloc::format!("select {columns}, now() from orders"), &[])],
+    ]);
+    let report = counted.to_string();
+    assert!(report.contains("select ... from orders") && report.contains("now()"), "{report}");
+}
+
+#[test]
+fn a_report_shows_both_ends_of_a_long_statement() {
+    let sql = alloc::format!("select * from orders where id in ({}$1) limit 9", "$1, ".repeat(300));
+    let report = tally(&[&[(&sql, &[])]]).to_string();
+    assert!(report.len() < sql.len() && report.contains("$1) limit 9"), "{report}");
 }

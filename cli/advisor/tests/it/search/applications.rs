@@ -36,9 +36,25 @@ fn a_saas_is_sharded_by_tenant() {
     ];
     let advisor = advise(input(SAAS, &statements));
     assert_advice(&advisor, &format!("{BY_ACCOUNT} users=account_id/email"));
-    // Statements count as they are written, although the key could be added to them.
+    // Statements count as they are written, although the key could be added to them. The
+    // search by email scatters too, until the application reads the lookup table.
     let scatter = advisor.ranking.candidates[0].estimated.scatter_share.unwrap();
-    assert!((scatter - 1600.0 / 4300.0).abs() < 1e-9, "{scatter}");
+    assert!((scatter - 1800.0 / 4300.0).abs() < 1e-9, "{scatter}");
+}
+
+#[test]
+fn the_tables_of_migration_tools_stay_whole() {
+    let schema = format!(
+        "{SAAS} create table django_migrations (id bigserial primary key, app text, name text);
+        create table knex_migrations_lock (index serial primary key, is_locked int);"
+    );
+    let statements = [
+        (30, "insert into django_migrations (app, name) values ($1, $2)"),
+        (1, "select * from django_migrations"),
+        (50, "select * from projects where account_id = $1"),
+    ];
+    let advisor = advise(input(&schema, &statements));
+    assert_advice(&advisor, "django_migrations=unsharded knex_migrations_lock=unsharded");
 }
 
 #[test]

@@ -2,12 +2,18 @@
 
 use super::{Explainer, Finding};
 use crate::shape::{Access, Binding, Operation};
-use crate::{Keys, Reach, Route};
+use crate::{Keys, Reach, Refusal, Route, Step};
 use alloc::{format, string::String, vec::Vec};
 
 impl Explainer<'_> {
     pub(super) fn row_findings(&self) -> Vec<Finding> {
-        let mut findings = Vec::new();
+        // A join comes first, because fixing it may also give a table the key that it lacks. A
+        // lookup join and a refused one have findings of their own.
+        let is_lookup = |step: &Step| matches!(step.reach, Reach::Join { .. });
+        let is_refused = |refusal: &Refusal| matches!(refusal, Refusal::Join { .. });
+        let is_explained =
+            self.plan.steps.iter().any(is_lookup) || self.plan.refusals.iter().any(is_refused);
+        let mut findings = Vec::from_iter(self.separate_sites().filter(|_| !is_explained));
         // Tables that share a site need only one filter, so one of them is reported.
         let mut reported_sites = Vec::new();
         for (access, step) in self.shape.accesses.iter().zip(&self.plan.steps) {
@@ -17,11 +23,6 @@ impl Explainer<'_> {
                 reported_sites.push((step.site, step.reach));
                 findings.push(finding);
             }
-        }
-        let has_lookup_join =
-            self.plan.steps.iter().any(|step| matches!(step.reach, Reach::Join { .. }));
-        if self.plan.refusals.is_empty() && !has_lookup_join {
-            findings.extend(self.separate_sites());
         }
         findings
     }
@@ -133,10 +134,9 @@ impl Explainer<'_> {
             format!("Hashing scatters a range of {key}; list its values with IN if they are few.")
         } else if let Some(columns) = table.unique_key(|column| given.contains(&column)) {
             format!("Pass {key} along with {}, and add {filter}.", self.columns(access, columns))
-        } else if self.is_key_joined_to_filtered_table(access) {
-            format!(
-                "Read the other table first, then add {filter} with the values that it returns."
-            )
+        } else if let Some(source) = self.source_of_key(access) {
+            let source = self.name(source);
+            format!("Read {source} first, then add {filter} with the values that it returns.")
         } else if is_write {
             format!("Add {filter} and run it once for each value, so that it commits on one shard.")
         } else if !given.is_empty() {
@@ -149,11 +149,11 @@ impl Explainer<'_> {
         }
     }
 
-    /// Whether the application could perform the lookup join that the target lacks.
-    fn is_key_joined_to_filtered_table(&self, access: &Access) -> bool {
+    /// The access from whose rows the application could take the key, in place of a lookup join.
+    fn source_of_key(&self, access: &Access) -> Option<&Access> {
         let others = self.shape.accesses.iter().zip(&self.plan.steps);
-        let mut filtered = others.filter(|(_, step)| matches!(step.reach, Reach::Key(_)));
-        filtered.any(|(other, _)| self.is_key_joined_with(access, other))
+        let filtered = others.filter(|(_, step)| matches!(step.reach, Reach::Key(_)));
+        filtered.map(|(other, _)| other).find(|other| self.is_key_joined_with(access, other))
     }
 
     /// Whether each column of the shard key of `keyed` is equated with some column of `other`.
@@ -178,9 +178,10 @@ impl Explainer<'_> {
         let all = (0..steps.len()).flat_map(|right| (0..right).map(move |left| (left, right)));
         let (left, right) =
             joined.filter(are_apart).min().or_else(|| all.filter(are_apart).min())?;
+        let route = steps[left].reach.route().max(steps[right].reach.route());
         let (left, right) = (&accesses[left], &accesses[right]);
         Some(Finding {
-            route: Route::SeveralKeys,
+            route: route.max(Route::SeveralKeys),
             problem: format!(
                 "Rows of {} are combined with rows of {} across shards.",
                 self.name(left),
