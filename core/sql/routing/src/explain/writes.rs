@@ -84,10 +84,7 @@ impl Explainer<'_> {
                     "Keeping {table}.{} unique takes a check on another shard.",
                     self.columns(access, columns)
                 ),
-                format!(
-                    "Add {} to the constraint, if it is enough for the values to differ within one {0}.",
-                    self.key(access)
-                ),
+                self.unique_key_remedy(access, columns),
             ),
             SideEffectKind::CheckParent(parent) if *self.router.layout.table(*parent) == TableLayout::Reference => (
                 format!("The foreign key from {table} locks a row of {} on the first shard.", other(parent)),
@@ -119,6 +116,18 @@ impl Explainer<'_> {
             ),
         };
         Finding { route: effect.kind.route(), problem, change }
+    }
+
+    fn unique_key_remedy(&self, access: &Access, columns: &[usize]) -> String {
+        let key = self.key(access);
+        // A constraint that included a unique shard key would forbid nothing.
+        if self.router.is_key_unique(access) {
+            let (table, columns) = (self.name(access), self.columns(access, columns));
+            return format!("Accept the further request, or shard {table} by {columns}.");
+        }
+        format!(
+            "Add {key} to the constraint, if it is enough for the values to differ within one {key}."
+        )
     }
 
     fn foreign_key_remedy(&self) -> String {
