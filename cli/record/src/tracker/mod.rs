@@ -11,7 +11,7 @@
 //!
 //! `framer`, `fields` and `tags` read messages, which this module matches. `session` applies the
 //! confirmed requests, using `action` to classify statements, `names` to store prepared statements
-//! and `transactions` to group calls. `quotes` finds the texts that cannot be read safely, and
+//! and `event_log` for grouped calls. `quotes` finds the texts that cannot be read safely, and
 //! `embedded` finds a query within another command.
 //!
 //! Invariant: memory is bounded, whatever either side sends. A tracker that cannot follow its
@@ -19,15 +19,15 @@
 
 mod action;
 mod embedded;
+mod event_log;
 mod fields;
 mod framer;
 mod names;
 mod quotes;
 mod session;
 mod tags;
-mod transactions;
 
-pub use transactions::TransactionMode;
+pub use shardlab_server::grouping::TransactionMode;
 
 use crate::{Event, UnanalyzedReason};
 use fields::Fields;

@@ -10,12 +10,13 @@
 //! The tracker passes a request here only after the server has answered it.
 
 use super::action::{Action, arguments, split_statements};
+use super::event_log::{EventLog, held_bytes, ungrouped_call};
 use super::fields::Fields;
 use super::framer::{Message, OutOfStep};
 use super::names::NameTable;
 use super::quotes::may_be_misread;
-use super::transactions::{TransactionMode, Transactions};
 use crate::{Event, UnanalyzedReason};
+use shardlab_server::grouping::{TransactionMode, Transactions};
 use std::sync::Arc;
 
 /// The SQLSTATE classes of errors that befall valid statements: constraint violations, deadlocks
@@ -70,7 +71,7 @@ pub(super) struct Session {
     query: Result<std::vec::IntoIter<String>, UnanalyzedReason>,
     /// The setting `standard_conforming_strings`.
     has_standard_strings: bool,
-    transactions: Transactions,
+    transactions: Transactions<EventLog>,
 }
 
 impl Session {
@@ -80,13 +81,13 @@ impl Session {
             portals: NameTable::new(),
             query: Ok(Vec::new().into_iter()),
             has_standard_strings: true,
-            transactions: Transactions::new(mode),
+            transactions: Transactions::new(mode, EventLog::default()),
         }
     }
 
     /// The events that have yet to be consumed.
     pub(super) fn events(&mut self) -> &mut Vec<Event> {
-        &mut self.transactions.events
+        &mut self.transactions.sink.events
     }
 
     pub(super) fn skip(&mut self, reason: UnanalyzedReason) {
@@ -230,7 +231,11 @@ impl Session {
         }
         match action {
             Action::Call(call) => match arguments(&call.slots, parameters) {
-                Some(arguments) => self.transactions.add_call(call.template.clone(), arguments),
+                Some(arguments) => {
+                    let call = ungrouped_call(call.template.clone(), arguments);
+                    let bytes = held_bytes(&call);
+                    self.transactions.add_call(call, bytes);
+                }
                 None => self.skip(UnanalyzedReason::Unreadable),
             },
             Action::Execute { name, arguments } => {
