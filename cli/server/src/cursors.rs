@@ -65,7 +65,8 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Fails if a cursor command names a portal that Bind has created, which the cluster cannot see.
+    /// Fails if a cursor command names a portal that Bind has created, which the cluster cannot
+    /// see.
     pub(crate) fn check_names_no_portal(&self, statement: &Statement) -> SqlResult<()> {
         match cursor_command(statement) {
             Some(CursorCommand::Declare { name, .. }) if self.portals.contains_key(&name.text) => {

@@ -21,8 +21,8 @@ const ASYNCPG_TYPES: &str = "WITH RECURSIVE typeinfo_tree(";
 /// Before that query, asyncpg turns off JIT compilation, which the engine does not have.
 const ASYNCPG_JIT: &str =
     "SELECT current_setting('jit') AS cur, set_config('jit', 'off', false) AS new";
-/// The start of the query with which Sequelize looks for the types that have no fixed OID. There are
-/// none, because enums are described as `text`.
+/// The start of the query with which Sequelize looks for the types that have no fixed OID. There
+/// are none, because enums are described as `text`.
 const SEQUELIZE_TYPES: &str =
     "WITH ranges AS ( SELECT pg_range.rngtypid, pg_type.typname AS rngtypname,";
 /// The start of the query with which psycopg 3 looks up a type by name.

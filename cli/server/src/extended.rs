@@ -200,7 +200,8 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Drops a prepared statement, a portal or a cursor. Closing one that does not exist is not an error.
+    /// Drops a prepared statement, a portal or a cursor. Closing one that does not exist is not an
+    /// error.
     fn close(&mut self, target: u8, name: &str) -> SqlResult<()> {
         match target {
             TARGET_TYPE_BYTE_STATEMENT => {

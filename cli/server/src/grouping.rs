@@ -103,6 +103,7 @@ pub struct Transactions<S: TransactionSink> {
 }
 
 impl<S: TransactionSink> Transactions<S> {
+    #[must_use]
     pub fn new(mode: TransactionMode, sink: S) -> Self {
         Self { mode, block: None, has_calls: false, sink }
     }

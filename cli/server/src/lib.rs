@@ -18,7 +18,8 @@
 //! - `recorder` classifies the statement for the `report`, and `grouping` finds its transaction.
 //! - `response` buffers the reply, whose values are encoded by `types`, `binary` and `numeric`.
 //!
-//! `grouping` and `wire`, which has parts of the protocol, also serve the proxy of `shardlab record`.
+//! `grouping` and `wire`, which has parts of the protocol, also serve the proxy of `shardlab
+//! record`.
 //!
 //! The modules share these terms:
 //!

@@ -125,8 +125,8 @@ impl Connection<'_> {
         }
     }
 
-    /// The text under which a call is listed. For a prepared statement or a cursor, that is the text
-    /// of the statement that it runs.
+    /// The text under which a call is listed. For a prepared statement or a cursor, that is the
+    /// text of the statement that it runs.
     fn template_of(&self, statement: &Statement, text: &str) -> String {
         let prepared = executed_name(statement)
             .and_then(|name| self.cluster().prepared_statements(self.id).get(name).ok());

@@ -11,7 +11,7 @@
 //!
 //! `framer`, `fields` and `tags` read messages, which this module matches. `session` applies the
 //! confirmed requests, using `action` to classify statements, `names` to store prepared statements
-//! and `event_log` for grouped calls. `quotes` finds the texts that cannot be read safely, and
+//! and `event_log` to collect calls. `quotes` finds the texts that cannot be read safely, and
 //! `embedded` finds a query within another command.
 //!
 //! Invariant: memory is bounded, whatever either side sends. A tracker that cannot follow its

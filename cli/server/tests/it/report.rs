@@ -53,8 +53,10 @@ fn unrelated_keys_cross_shards_even_if_they_are_equal() {
     report.sort();
     let expected = [
         "constraint-check | 1 | insert into orders (user_id) values ($1)",
-        "cross-shard-write | 1 | insert into users default values;\ninsert into orders (user_id) values ($1)",
-        "cross-shard-write | 1 | update users set n = $1 where id = $2;\nupdate orders set n = $1 where id = $2",
+        "cross-shard-write | 1 | insert into users default values;\n\
+         insert into orders (user_id) values ($1)",
+        "cross-shard-write | 1 | update users set n = $1 where id = $2;\n\
+         update orders set n = $1 where id = $2",
     ];
     assert_eq!(report, expected);
     server.stop();
@@ -186,7 +188,7 @@ Scatter: 2 of 6
     Add t.id = ?, or run it on an analytics copy if it must cover all rows.
 
 Transactions that write several shards: 1 of 4
-  1 call
+  1 transaction
     delete from t where id = $1
     The written rows can be on different shards, so an atomic commit needs two phases.
     Give the rows one shard key, or commit each part by itself and make it safe to retry.

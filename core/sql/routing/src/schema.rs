@@ -106,8 +106,9 @@ impl Table {
         keys.find(|key| !key.is_empty() && key.iter().all(|&column| is_fixed(column)))
     }
 
-    /// Whether a global index on `columns` has an entry for every row. It does unless it is declared
-    /// as partial. The analysis does not prove that a statement implies such an index's condition.
+    /// Whether a global index on `columns` has an entry for every row. It does unless it is
+    /// declared as partial. The analysis does not prove that a statement implies such an index's
+    /// condition.
     pub(crate) fn indexes_all_rows(&self, columns: &[usize]) -> bool {
         let mut declared = self
             .indexes

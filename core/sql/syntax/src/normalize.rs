@@ -115,8 +115,8 @@ impl LiteralContext {
             == Some(&true)
     }
 
-    /// Finds out, for each parenthesis of the text, whether it holds a whole item of a list. It does
-    /// unless an operator follows it or one of the parentheses around it.
+    /// Finds out, for each parenthesis of the text, whether it holds a whole item of a list. It
+    /// does unless an operator follows it or one of the parentheses around it.
     ///
     /// One pass over the `following` lexemes answers this for all later numbers too. Searching for
     /// the closing parenthesis from each number would take quadratic time on `(1, 2, 3, ...)`.

@@ -33,7 +33,8 @@ fn has_one_key(call: &AnalyzedCall) -> bool {
     transaction.spread() == Spread::OneShard
 }
 
-/// Runs the statement and rolls it back. Returns how the engine contradicts the analysis, if it does.
+/// Runs the statement and rolls it back. Returns how the engine contradicts the analysis, if it
+/// does.
 fn contradiction(cluster: &mut Cluster, sql: &str, is_cautious: bool) -> Option<String> {
     let call = analyze(cluster, sql);
     let route = call.explain().route;

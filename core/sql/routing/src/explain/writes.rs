@@ -60,6 +60,7 @@ impl Explainer<'_> {
         let access = &self.shape.accesses[effect.access];
         let table = self.name(access);
         let other = |table: &usize| &self.router.schema.tables()[*table].name;
+        let is_copied = |table: &usize| *self.router.layout.table(*table) == TableLayout::Reference;
         let (problem, change) = match &effect.kind {
             SideEffectKind::WriteCopies => (
                 format!("The write goes to every copy of {table}."),
@@ -86,9 +87,14 @@ impl Explainer<'_> {
                 ),
                 self.unique_key_remedy(access, columns),
             ),
-            SideEffectKind::CheckParent(parent) if *self.router.layout.table(*parent) == TableLayout::Reference => (
-                format!("The foreign key from {table} locks a row of {} on the first shard.", other(parent)),
-                "Accept the further request, or drop the foreign key if those rows are never deleted.".into(),
+            SideEffectKind::CheckParent(parent) if is_copied(parent) => (
+                format!(
+                    "The foreign key from {table} locks a row of {} on the first shard.",
+                    other(parent)
+                ),
+                "Accept the further request, or drop the foreign key if those rows are never \
+                 deleted."
+                    .into(),
             ),
             SideEffectKind::CheckParent(parent) => (
                 format!(
@@ -126,7 +132,8 @@ impl Explainer<'_> {
             return format!("Accept the further request, or shard {table} by {columns}.");
         }
         format!(
-            "Add {key} to the constraint, if it is enough for the values to differ within one {key}."
+            "Add {key} to the constraint, if it is enough for the values to differ within one \
+             {key}."
         )
     }
 

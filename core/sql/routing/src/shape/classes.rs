@@ -26,6 +26,7 @@ pub(super) type TermId = usize;
 
 /// A column of an access, a value or a computed expression.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the properties are independent of each other")]
 pub(super) struct Term {
     /// The term's own value. The binding of a root also holds for its whole class.
     pub binding: Binding,

@@ -274,7 +274,8 @@ impl Walker<'_> {
     ///
     /// The function is not looked up, and is assumed to return one value for one set of arguments.
     /// The exceptions are `count`, WITHIN GROUP, window functions and the well-known functions that
-    /// return sets or are volatile. An aggregate such as `sum(price)` needs no rule, since its argument is free.
+    /// return sets or are volatile. An aggregate such as `sum(price)` needs no rule, since its
+    /// argument is free.
     fn call(&mut self, call: &FunctionCall) -> Result<TermId> {
         let name = call.name.text.as_str();
         if let ("unnest", [array]) = (name, &call.arguments[..]) {

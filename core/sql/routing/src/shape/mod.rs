@@ -130,8 +130,8 @@ pub struct Access {
     pub block: usize,
     /// Numbers the innermost subquery that is used as a value; 0 outside any such subquery.
     pub scalar_subquery: usize,
-    /// Like `scalar_subquery`, but also counts IN, EXISTS and LATERAL. A subquery that locks rows runs before
-    /// its statement is planned, and has no number of its own.
+    /// Like `scalar_subquery`, but also counts IN, EXISTS and LATERAL. A subquery that locks rows
+    /// runs before its statement is planned, and has no number of its own.
     pub subquery: usize,
     /// Whether the access is beneath a GROUP BY or a DISTINCT.
     pub is_grouped: bool,

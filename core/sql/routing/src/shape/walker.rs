@@ -97,7 +97,8 @@ pub(super) struct Walker<'a> {
 }
 
 /// Analyzes one statement. A template that names no table but calls an unknown function is an
-/// error, because the function may use any table. The engine's own statements have no such function.
+/// error, because the function may use any table. The engine's own statements have no such
+/// function.
 pub(crate) fn of_statement(
     schema: &Schema,
     statement: &Statement,

@@ -135,8 +135,8 @@ impl Cursors {
     /// Returns the client's reply to a statement that has produced `result`. If the statement was a
     /// DECLARE, the rows go into the new cursor instead of the reply.
     ///
-    /// **Invariant:** the open cursors fit into `memory_limit`. Every statement is charged for them,
-    /// so not even CLOSE could run otherwise.
+    /// **Invariant:** the open cursors fit into `memory_limit`. Every statement is charged for
+    /// them, so not even CLOSE could run otherwise.
     pub(crate) fn capture(&mut self, result: Reply, memory_limit: u64) -> SqlResult<Reply> {
         let Some(PendingCursor { name, cursor }) = self.pending.take() else { return Ok(result) };
         let reply = Reply { traffic: result.traffic, ..tagged("DECLARE CURSOR") };

@@ -99,9 +99,9 @@ impl SessionContext<'_> {
         })?;
         let Explanation { route, reason, remedy, .. } = call.explain();
         if route == Route::Scatter {
-            return Err(
-                rejection(SCATTER_DISABLED_MESSAGE.into()).hint(format!("{reason} {remedy}"))
-            );
+            return Err(rejection(SCATTER_DISABLED_MESSAGE.into()).hint(format!(
+                "{reason} {remedy} Another shard key or a GLOBAL index may also help."
+            )));
         }
         Ok(())
     }
