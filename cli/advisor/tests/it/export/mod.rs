@@ -3,6 +3,7 @@
 mod attacks;
 mod cases;
 mod hostile;
+mod migration;
 mod mysql;
 mod online;
 mod outputs;

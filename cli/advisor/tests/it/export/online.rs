@@ -93,8 +93,8 @@ fn fails_if_the_switch_does_not_wait_for_a_lagging_shard() {
     let lock_without_waiting = "
         PERFORM shardlab.ask('shard_0', 'ALTER SUBSCRIPTION shardlab_forward_shard_0 DISABLE');
         PERFORM pg_sleep(1);
-        CALL shardlab.open_connection('gate', writable);
-        PERFORM shardlab.ask('gate', 'BEGIN; LOCK TABLE shardlab.gate');";
+        CALL shardlab.open_connection(shardlab.gate_of(writable), writable);
+        PERFORM shardlab.ask(shardlab.gate_of(writable), 'BEGIN; LOCK TABLE shardlab.gate');";
     let bug = PlantedBug { file: "migration-switch.sql", old: PAUSE, new: lock_without_waiting };
     assert_fails(&bug, LOST_ON_THE_WAY);
 }
@@ -102,7 +102,7 @@ fn fails_if_the_switch_does_not_wait_for_a_lagging_shard() {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn fails_if_the_way_back_drops_the_targets_writes() {
-    let old = "CALL shardlab.replicate_back();\n        CALL shardlab.hand_over('coordinator', 'source');";
+    let old = "CALL shardlab.reverse_streams();\n        CALL shardlab.hand_over('target');";
     let new = "CALL shardlab.drop_streams('reverse'); PERFORM pg_sleep(1);
         PERFORM shardlab.ask('coordinator', 'LOCK shardlab.gate; CALL shardlab.close_gate()');";
     let bug = PlantedBug { file: "migration-switch.sql", old, new };

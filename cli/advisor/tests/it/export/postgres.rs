@@ -94,16 +94,3 @@ fn check_lookups(db: &mut Coordinator) {
     db.write("TRUNCATE <likes>");
     assert!(db.lookup_rows("likes").is_empty());
 }
-
-/// The script checks the situations that a rehearsal with random writes does not reach.
-#[test]
-#[ignore = "full tier: needs PostgreSQL"]
-fn the_migration_handles_awkward_situations() {
-    let Some(rehearsal) = Rehearsal::start(Target::Postgres, "true") else { return };
-    for database in ["target", "shard0", "shard1"] {
-        rehearsal.recreate(database);
-    }
-    let script = format!("{ENTER_ADDRESSES}\n{}\nexit", include_str!("fixtures/online.sh"));
-    let output = rehearsal.run(&fixture(""), &script, "").unwrap();
-    assert!(output.ends_with("All situations were handled\n"), "{output}");
-}

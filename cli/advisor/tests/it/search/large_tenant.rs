@@ -10,7 +10,7 @@ const BUSY_TENANT: u64 = 987_654;
 const TB: u64 = 1_000_000_000_000;
 
 /// An invoicing service with 21 TB, in which one tenant makes `percent` of the 80 calls a second.
-pub(super) fn invoicing(percent: u64) -> Input {
+pub(crate) fn invoicing(percent: u64) -> Input {
     let schema = "
         create table tenants (id bigint primary key, name text not null);
         create table invoices (id bigint primary key, tenant_id bigint not null references tenants);
@@ -164,5 +164,5 @@ fn the_commands_for_isolation_fit_the_target() {
         advisor.unwrap().report().isolation.unwrap().steps
     };
     assert!(steps(Target::Vitess)[0].command.starts_with("SELECT `tenant_id`"));
-    assert!(steps(Target::Postgres)[1].command.contains("OPTIONS (table_name 'invoice"));
+    assert!(steps(Target::Postgres)[1].command.contains("FROM \"invoice"));
 }

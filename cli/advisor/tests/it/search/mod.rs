@@ -3,7 +3,7 @@
 mod applications;
 mod confidence;
 mod corpus;
-mod large_tenant;
+pub(crate) mod large_tenant;
 mod order;
 mod pins;
 mod planted;

@@ -14,14 +14,16 @@ const VALIDATION: &str = "Validated on a real server: the test suite applies exp
     verify --migrate` do so with yours.";
 
 const REQUIREMENTS: &str = "Create an empty database on the coordinator and on each shard. All \
-    servers and psql must be PostgreSQL 15 or later, and the coordinator needs the extensions \
-    postgres_fdw and dblink. Export `SOURCE`, `TARGET` with the coordinator's URI, and `SHARDS` \
-    with the shards' URIs, separated by spaces. Each URI must name a superuser, and must work from \
-    every server. Keep passwords out of the URIs, in the `.pgpass` files of your machine and of \
-    the servers. `SHARD_PASSWORD` optionally sets the password of the coordinator's user mappings. \
-    Each application role needs a user mapping with a password for each shard, and grants on the \
-    sequences, the lookup tables and the schemas `shard_N` as well as on its own tables. The \
-    mapped role needs grants on the shard. All databases must have the same encoding.";
+    servers and psql must be PostgreSQL 15 or later, with the contrib modules dblink and \
+    postgres_fdw available. All databases must have the same encoding. Export `SOURCE`, `TARGET` \
+    with the coordinator's URI, and `SHARDS` with the shards' URIs, separated by spaces. Each URI \
+    must name a superuser, and must work from every server, including its own. The coordinator \
+    keeps using a shard's parameters, such as `sslmode`.\n\n\
+    Keep passwords out of the URIs, in the `.pgpass` files of your machine and of the account that \
+    runs PostgreSQL on each server. `SHARD_PASSWORD` optionally sets the password of the \
+    superuser's user mappings. Each application role needs a user mapping with a password for each \
+    shard, and grants on the sequences, the lookup tables and the schemas `shard_N` and their \
+    tables, as well as on its own tables. The mapped role needs grants on the shard.";
 
 const DIFFERENCES: &[&str] = &[
     "Write only through the coordinator, which holds the sequences and the triggers.",

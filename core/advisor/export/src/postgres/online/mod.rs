@@ -30,18 +30,22 @@ macro_rules! scripts {
     ($($name:literal),* $(,)?) => { [$(($name, include_str!(concat!("scripts/", $name)))),*] };
 }
 
-const SCRIPTS: [(&str, &str); 13] = scripts![
+const SCRIPTS: [(&str, &str); 17] = scripts![
     "migrate.sh",
     "migration-common.sql",
+    "migration-coverage.sql",
     "migration-checks.sql",
     "migration-fence.sql",
     "migration-triggers.sql",
     "migration-backfill.sql",
     "migration-sequences.sql",
     "migration-replication.sql",
+    "migration-servers.sql",
+    "migration-conflicts.sql",
     "migration-control.sql",
-    "migration-compare.sql",
     "migration-switch.sql",
+    "migration-compare.sql",
+    "migration-force.sql",
     "migration-clean-up.sql",
     "migration-status.sql",
 ];

@@ -10,6 +10,11 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     problem. It then adds columns and triggers, and fills the older rows in short transactions, \
     without firing your own triggers. `BATCH_PAGES` (50) and `BATCH_DELAY_MS` (10) set the pace. \
     A statement that needs a lock gives way after 300 ms and tries again.\n\n\
+    Only the exported tables of the schema `public` move. The step refuses any other table, also \
+    one of an extension, and large objects. Move such a table to `public` and export again, or \
+    export `LEAVE_BEHIND` with the schemas and tables that are to stay, as in \
+    `audit public.spatial_ref_sys pg_largeobject`. These remain writable on the source, and must \
+    have no foreign key to or from a table that moves. Each handover repeats the check.\n\n\
     From now until the clean-up, the source differs in these ways:\n\n\
     - TRUNCATE and changes to tables and types are refused, because replication would not carry \
     them. For a change that adds no table or partition and leaves the columns alone, first run \
@@ -40,7 +45,7 @@ const COMPARE: &str = "Writes wait for a moment while every server takes a snaps
     backfilled because it has no parent. After either, the switch needs another comparison.";
 
 const SWITCH: &str = "First create the application's roles, grants, functions and triggers on the \
-    coordinator, and try its queries there. The coordinator refuses writes until now.\n\n\
+    coordinator, and try its queries there. The coordinator and the shards refuse writes until now.\n\n\
     The step holds back new writes, waits for the open ones and for the shards, and advances the \
     target's sequences, which skip up to 1,000 values. It then closes the source and opens the \
     target. If a long transaction or a slow shard would stretch the pause beyond `PAUSE_LIMIT_MS` \
@@ -50,30 +55,64 @@ const SWITCH: &str = "First create the application's roles, grants, functions an
     The source then refuses every write with SQLSTATE 25006, so a client that has not been \
     redirected cannot lose one. The application must retry such a write on the target. To redirect \
     it at once, set `REDIRECT` to a program that reconfigures your connection pooler. It is called \
-    with the argument `target`, or `source` on the way back.\n\n\
+    with the argument `target`, or `source` on the way back. Reads are not refused, so a client \
+    that stays behind may read old rows.\n\n\
     If the step is interrupted between closing and opening, neither side takes writes. Run it \
     again at once.";
 
 const GO_BACK: &str = "After the switch, the source follows the target by logical replication. \
     `bash migrate.sh go-back` returns the writes to the source with the same short pause, and \
-    keeps those that the target has acknowledged. A new attempt then needs a clean-up and an empty \
-    target. Before the switch, the clean-up alone abandons the migration.\n\n\
-    The source still has the unique constraints that the repairs have widened. Replication to it \
-    stops if two shards accept the same value, and can also stop if a value moves between shards, \
-    because their changes arrive independently. Nothing is lost, but `status` shows errors, the \
-    shards keep their WAL, and `go-back` refuses to run. The source's log names the constraint. \
-    Drop it there, and create it again once the source has caught up and has no duplicates. If it \
-    is a primary key, which replication needs, delete the conflicting row on the source under \
-    `SET shardlab.allow_writes = on`, and use `compare` to see whether it must be restored. \
-    After such a repair, `go-back` needs a successful comparison.";
+    keeps those that the target has acknowledged, also on a shard directly. A direct write to a \
+    shard's copy of a reference table does not go back, so it must be undone and followed by a \
+    comparison. A new attempt needs a clean-up and an empty target. Before the switch, the \
+    clean-up alone abandons the migration.";
+
+const CONFLICTS: &str = "The source still has the unique constraints that the repairs have \
+    widened, so it refuses a value that two shards have accepted. The second shard's changes then \
+    wait in its WAL. Nothing is lost, but there is no way back until they continue, so watch \
+    `bash migrate.sh status` for the word STOPPED. That step and `go-back` name the constraint, \
+    the key and the row that waits. Use the first remedy that applies, and replication continues \
+    within seconds:\n\n\
+    1. Through the coordinator, change or delete the *other* row with that key, which the source \
+    already has. Changing the row that waits does not help, since that change queues behind it.\n\
+    2. If the constraint is not a primary key, drop it on the source under \
+    `SET shardlab.allow_ddl = on`. Create it again once the duplicates are gone.\n\
+    3. If two shards wait for each other, or the other row's shard is lost, or the target no \
+    longer has the duplicate, delete the other row on the source. Do so under \
+    `SET shardlab.allow_writes = on` and \
+    `SET session_replication_role = replica`, which prevents cascades. Once the source has caught \
+    up, make its rows with that key equal to the target's in the same way. `go-back` then needs a \
+    successful comparison.\n\n\
+    Replication checks neither foreign keys nor deferrable unique constraints, so the source \
+    accepts a violation of those that the target has let through.";
+
+const LOST_SERVERS: &str = "If a server is gone for good, or has lost its replication slot, export \
+    `LOST` with its name: `source`, `coordinator`, `shard_0` and so on, separated by spaces. Leave \
+    the URIs as they are. `go-back`, `clean-up` and `status` then work with the other servers.\n\n\
+    - **Before the switch,** `clean-up` abandons the migration, and nothing is lost.\n\
+    - **The source, after the switch.** Run `clean-up`, or the target keeps WAL for it forever.\n\
+    - **The coordinator or a shard, after the switch.** Restart it if you can, since that loses \
+    nothing. Otherwise, `bash migrate.sh go-back` changes nothing, and prints what would be lost: \
+    the transactions that the lost servers committed after a given WAL position, in the tables \
+    that it lists. Without the coordinator, the sequences continue after the largest values in \
+    their columns, which scans a column without an index. `bash migrate.sh go-back \
+    --accept-data-loss` then closes the other servers, ends their open transactions, waits for \
+    all their writes, and opens the source. This pause has no time limit.\n\n\
+    A lost server that returns does not know of this, so keep clients away from it. Its slot \
+    still has the lost changes. Before the clean-up, `go-back` without `LOST` closes that server, \
+    and drops the slot.";
 
 const CLEAN_UP: &str = "This step ends replication, and with it the way back. It removes the \
-    slots, triggers and helper columns, and restores the replica identities. The side that takes \
-    no writes keeps refusing them, until you run `DROP SCHEMA shardlab CASCADE` there under \
-    `SET shardlab.allow_ddl = on`.\n\n\
-    The steps need all servers. If one is lost for good before the switch, drop the source's slots \
-    and publications whose names begin with `shardlab_`, and run this step with `TARGET` and \
-    `SHARDS` naming empty databases.";
+    slots, triggers and helper columns, and restores the replica identities. The servers that take \
+    no writes keep refusing them, until you run `DROP SCHEMA shardlab CASCADE` there under \
+    `SET shardlab.allow_ddl = on`.";
+
+const PRIVILEGES: &str = "`migrate.sh` keeps `public` off its search path, so that no role can \
+    plant a function for the superuser to call. The target's definitions need that schema, so \
+    until the copy has ended, only superusers may own it or create objects in it there. The \
+    tables' owners must be trusted, because the functions in their constraints and indexes run as \
+    the superuser, and those functions must qualify the names that they use. Run the other SQL \
+    files, such as `preflight.sql`, as the tables' owner if `public` is open to other roles.";
 
 /// The steps from the backfill to the clean-up. `new_keys` is a table of the backfilled keys, and
 /// `preparation` holds the steps that come between the backfill and the copy.
@@ -98,6 +137,8 @@ pub(crate) fn steps(
         Step::new("Compare the checksums", command("compare", COMPARE)),
         Step::new("Switch over", command("switch", SWITCH)),
         Step::new("Go back if necessary", GO_BACK.into()),
+        Step::new("If the source refuses a row", CONFLICTS.into()),
+        Step::new("If a server is lost", LOST_SERVERS.into()),
         Step::new("Clean up", command("clean-up", CLEAN_UP)),
     ];
     before.into_iter().chain(preparation).chain(after)
@@ -130,8 +171,7 @@ fn servers_step(requirements: &str, shards: usize) -> String {
         "{requirements}\n\nEvery server needs `wal_level = logical`. The source also needs {} free \
          `max_replication_slots` and `max_wal_senders`, and for the way back {streams} free \
          `max_logical_replication_workers` and `max_worker_processes`. Changing these settings \
-         takes a restart. Only the tables of the schema `public` are migrated; large objects and \
-         materialized views are not.",
+         takes a restart. Materialized views are not migrated.\n\n{PRIVILEGES}",
         3 * streams
     )
 }

@@ -12,12 +12,17 @@ cd "$(dirname "$0")"
 : "${SHARDS:?must list the URIs of the shards, separated by spaces}"
 read -r -d '' -a shards <<< "$SHARDS" || true
 export SOURCE TARGET SHARDS="${shards[*]}" SHARD_PASSWORD="${SHARD_PASSWORD:-}"
+read -r -d '' -a lost <<< "${LOST:-}" || true
+export LOST="${lost[*]:-}" LEAVE_BEHIND="${LEAVE_BEHIND:-}"
 export PGCLIENTENCODING=UTF8 PGAPPNAME=shardlab_migration
+export PGCONNECT_TIMEOUT="${PGCONNECT_TIMEOUT:-10}"
 export PAUSE_LIMIT_MS="${PAUSE_LIMIT_MS:-1500}" BATCH_PAGES="${BATCH_PAGES:-50}"
 export BATCH_DELAY_MS="${BATCH_DELAY_MS:-10}"
 
 # Checksums are computed from text, so every server must print a value in the same way.
-export SESSION_SETTINGS="SET standard_conforming_strings = on; SET search_path = public;
+# migration-common.sql explains the search path.
+export SESSION_SETTINGS="SET search_path = pg_catalog, pg_temp;
+    SET standard_conforming_strings = on;
     SET statement_timeout = 0; SET lock_timeout = 0; SET idle_session_timeout = 0;
     SET idle_in_transaction_session_timeout = 0; SET synchronous_commit = on; SET jit = off;
     SET default_transaction_isolation = 'read committed'; SET row_security = off;
@@ -30,7 +35,8 @@ export EXCLUDE_OTHER_RUNS="DO \$\$ BEGIN
     SET LOCAL lock_timeout = '1min';
     PERFORM pg_advisory_lock(hashtextextended('shardlab migration', 0));
 EXCEPTION WHEN lock_not_available THEN
-    RAISE object_in_use USING MESSAGE = 'another step of the migration is still running';
+    RAISE object_in_use USING MESSAGE = 'another step of the migration is still running; if it '
+        'hangs, terminate the sessions whose application_name is shardlab_migration';
 END \$\$"
 
 # CREATE USER MAPPING contains SHARD_PASSWORD, which must stay out of logs and statistics.
@@ -46,9 +52,28 @@ for uri in "$SOURCE" "$TARGET" "${shards[@]}"; do
     [[ ! " $uri" =~ $URI_WITH_PASSWORD ]] || fail "move the passwords from the URIs to .pgpass"
 done
 
+# The servers' names and URIs, in the order of the clean-up.
+names=(source) uris=("$SOURCE" "${shards[@]}" "$TARGET")
+for n in "${!shards[@]}"; do names+=("shard_$n"); done
+names+=(coordinator)
+
+is_lost() { [[ " $LOST " == *" $1 "* ]]; }
+
+for name in $LOST; do
+    [[ " ${names[*]} " == *" $name "* ]] || fail "LOST must name some of: ${names[*]}"
+done
+
+# Usage: on_survivors COMMAND. Calls it with the URI and the name of each server that is not lost.
+on_survivors() {
+    local n
+    for n in "${!names[@]}"; do
+        is_lost "${names[n]}" || "$1" "${uris[n]}" "${names[n]}"
+    done
+}
+
 # Usage: session URI [OPTION...]
 session() {
-    psql -XqAt -v ON_ERROR_STOP=1 -v VERBOSITY="${VERBOSITY:-terse}" -d "$1" \
+    psql -XqAtw -v ON_ERROR_STOP=1 -v VERBOSITY="${VERBOSITY:-terse}" -d "$1" \
         -c "$SESSION_SETTINGS" "${@:2}"
 }
 
@@ -63,9 +88,13 @@ holds() {
 
 is_installed() { holds "$1" "to_regnamespace('shardlab') IS NOT NULL"; }
 
+require_answer() {
+    session "$1" || fail "$2 does not answer; if it is lost for good, see LOST in runbook.md"
+}
+
 check_version() {
     local version
-    version=$(psql -XAt -d "$1" -c "SHOW server_version_num")
+    version=$(psql -XAtw -d "$1" -c "SHOW server_version_num")
     [ "$version" -ge 150000 ] || fail "row filters need PostgreSQL 15 or later on every server"
 }
 
@@ -79,39 +108,55 @@ install() {
             fail "a server holds another migration, or one that has been cleaned up"
         return
     fi
-    for part in common plan checks fence triggers backfill sequences replication control compare \
-        switch clean-up; do
+    for part in common plan coverage checks fence triggers backfill sequences replication servers \
+        conflicts control switch compare force clean-up; do
         files+=(-f "migration-$part.sql")
     done
     exclusive_session "$1" --single-transaction "${files[@]}" \
-        -c "CALL shardlab.check_server(${#shards[@]})" -c "$2" -c "CALL shardlab.record('$plan')"
+        -c "CALL shardlab.check_server(${#shards[@]})" -f - -c "CALL shardlab.record('$plan')" \
+        <<< "\\getenv leave_behind LEAVE_BEHIND
+            $2"
 }
 
 # Usage: once URI NAME OPTION... Runs files in one transaction, unless that has committed before.
 once() {
     holds "$1" "shardlab.is_done('$2')" ||
-        exclusive_session "$1" --single-transaction --output /dev/null "${@:3}" \
-            -c "CALL shardlab.record('$2')"
+        exclusive_session "$1" --single-transaction --output /dev/null \
+            -c "CALL shardlab.use_public_schema()" "${@:3}" -c "CALL shardlab.record('$2')"
 }
 
-# Calls a procedure on the coordinator, which connects to all servers.
-control() {
-    is_installed "$TARGET" || fail "the target has not been created, or has been cleaned up"
-    session "$TARGET" -f - -c "CALL shardlab.$1()" <<'EOF_SQL'
+# Usage: connect_from SERVER [OPTION...]. Opens a session in which that server reaches all others.
+connect_from() {
+    local uri=$TARGET
+    [ "$1" = coordinator ] || uri=$SOURCE
+    is_installed "$uri" || fail "the $1 has not been prepared, or has been cleaned up"
+    session "$uri" -v controller="$1" -f - "${@:2}" <<'EOF_SQL'
+CREATE EXTENSION IF NOT EXISTS dblink SCHEMA shardlab;
 \getenv source SOURCE
 \getenv target TARGET
 \getenv shards SHARDS
+\getenv lost LOST
+\getenv leave_behind LEAVE_BEHIND
 \getenv settings SESSION_SETTINGS
 \getenv exclusion EXCLUDE_OTHER_RUNS
 \getenv pause_limit PAUSE_LIMIT_MS
 SET shardlab.source = :'source'; SET shardlab.target = :'target'; SET shardlab.shards = :'shards';
 SET shardlab.session_settings = :'settings'; SET shardlab.pause_limit_ms = :'pause_limit';
+SET shardlab.lost = :'lost'; SET shardlab.leave_behind = :'leave_behind';
+SET shardlab.controller = :'controller';
 CALL shardlab.connect(:'exclusion');
 EOF_SQL
 }
 
+# Calls a procedure that works on all servers.
+control() {
+    local controller=coordinator
+    ! is_lost coordinator || controller=source
+    connect_from "$controller" -c "CALL shardlab.$1()"
+}
+
 step_backfill() {
-    install "$SOURCE" "CALL shardlab.check_source()"
+    install "$SOURCE" "CALL shardlab.check_source(:'leave_behind')"
     exclusive_session "$SOURCE" -v pages="$BATCH_PAGES" -v delay="$BATCH_DELAY_MS" -f - <<'EOF_SQL'
 SET shardlab.batch_pages = :'pages'; SET shardlab.batch_delay_ms = :'delay';
 CALL shardlab.prepare_source();
@@ -122,32 +167,34 @@ EOF_SQL
 }
 
 step_create() {
-    local uri n address addresses=()
+    local uri n address addresses=() parameters=""
     for uri in "${shards[@]}" "$TARGET"; do
         install "$uri" "CALL shardlab.check_empty()"
         once "$uri" types -f types.sql
     done
     for n in "${!shards[@]}"; do
         echo "Creating the tables of shard $n"
-        once "${shards[n]}" tables -f "shard-$n.sql" -c "CALL shardlab.guard_target()" \
-            -c "CALL shardlab.record('shard_$n')"
+        once "${shards[n]}" tables -f "shard-$n.sql" \
+            -c "CALL shardlab.guard_target(is_shard => true)" -c "CALL shardlab.record('shard_$n')"
         address=$(session "${shards[n]}" -c '\echo :HOST' -c '\echo :PORT' -c '\echo :DBNAME' \
             -c '\echo :USER')
         { read -r host; read -r port; read -r database; read -r user; } <<< "$address"
         addresses+=(-v "host_$n=$host" -v "port_$n=$port" -v "database_$n=$database"
-            -v "user_$n=$user")
+            -v "user_$n=$user" -v "uri_$n=${shards[n]}")
+        parameters+="CALL shardlab.copy_uri_parameters('shard_$n', :'uri_$n');"
     done
     echo "Creating the tables of the coordinator"
     once "$TARGET" tables "${addresses[@]}" -c "$HIDE_STATEMENTS" \
-        -c '\getenv password SHARD_PASSWORD' -f coordinator.sql \
-        -c "CREATE EXTENSION IF NOT EXISTS dblink" \
-        -c "CALL shardlab.guard_target()" -c "CALL shardlab.close_gate()"
+        -c '\getenv password SHARD_PASSWORD' -f coordinator.sql -f <(echo "$parameters") \
+        -c "CALL shardlab.check_user_mappings()" -c "CALL shardlab.guard_target(is_shard => false)"
 }
 
 # Usage: after_load URI SERVER FILE. Replication rests meanwhile, since the two could deadlock.
 after_load() {
     holds "$1" "shardlab.is_done('after-load')" && return
     echo "Adding the foreign keys of $2"
+    # A refusal must not leave the subscription disabled.
+    session "$1" -c "CALL shardlab.use_public_schema()"
     exclusive_session "$1" -c "ALTER SUBSCRIPTION shardlab_forward_$2 DISABLE"
     once "$1" after-load -f "$3" -c "CALL shardlab.analyze_tables()"
     exclusive_session "$1" -c "ALTER SUBSCRIPTION shardlab_forward_$2 ENABLE"
@@ -162,36 +209,78 @@ step_copy() {
     after_load "$TARGET" coordinator after-load.sql
 }
 
-step_clean_up() {
-    local uri
-    if is_installed "$TARGET" && holds "$TARGET" "shardlab.is_done('tables')"; then
-        control end_replication
-    fi
-    for uri in "$SOURCE" "${shards[@]}" "$TARGET"; do
-        if is_installed "$uri"; then
-            exclusive_session "$uri" -c "CALL shardlab.clean_up()"
+# REDIRECT names an optional program that points the application at the side that takes writes.
+redirect() { [ -z "${REDIRECT:-}" ] || "$REDIRECT" "$1"; }
+
+step_switch() {
+    # The source must reach all servers if the coordinator is lost, so that is tried in advance.
+    connect_from source
+    control switch
+    redirect target
+    control replicate_back
+}
+
+# A server may be named as lost although it answers, for example if only its slot is lost.
+close_lost_servers() {
+    local n
+    for n in "${!names[@]}"; do
+        if is_lost "${names[n]}" && ! session "${uris[n]}" -v pairing="$1" -f - &> /dev/null \
+            <<< "SELECT 'CALL shardlab.close_gate()' WHERE shardlab.is_done(:'pairing') \\gexec"
+        then
+            echo "${names[n]} could not be closed; keep all clients away from it if it returns"
         fi
     done
 }
 
-step_status() {
-    local uri
-    for uri in "$SOURCE" "$TARGET" "${shards[@]}"; do
-        session "$uri" -f migration-status.sql
-    done
+# Usage: step_go_back [--accept-data-loss]
+step_go_back() {
+    ! is_lost source || fail "there is no way back without the source"
+    [ -n "$LOST" ] || [ -z "$1" ] || fail "$1 needs the names of the lost servers in LOST"
+    on_survivors require_answer
+    if [ -z "$LOST" ]; then
+        control go_back
+    elif [ -z "$1" ]; then
+        control describe_losses
+        fail "nothing has changed; to go back at this cost, add --accept-data-loss"
+    else
+        control force_back
+    fi
+    redirect source
+    [ -z "$LOST" ] || close_lost_servers "$(session "$SOURCE" -c "SELECT shardlab.pairing()")"
+    control end_way_back
 }
 
-# REDIRECT names an optional program that points the application at the side that takes writes.
-redirect() { [ -z "${REDIRECT:-}" ] || "$REDIRECT" "$1"; }
+clean_up_server() {
+    if is_installed "$1"; then
+        exclusive_session "$1" -c "CALL shardlab.clean_up()"
+    fi
+}
 
-case "${1:-}" in
+step_clean_up() {
+    on_survivors require_answer
+    if is_lost coordinator; then
+        ! is_installed "$SOURCE" || control end_replication
+    elif is_installed "$TARGET" && holds "$TARGET" "shardlab.is_done('tables')"; then
+        control end_replication
+    fi
+    on_survivors clean_up_server
+}
+
+# A server that does not answer must not hide the state of the others.
+show_status() {
+    session "$1" -v name="$2" -f migration-status.sql || { echo "$2 does not answer"; status=1; }
+}
+
+[[ -z $LOST || ${1:-} =~ ^(go-back|clean-up|status)$ ]] ||
+    fail "only go-back, clean-up and status can run with LOST"
+case "$*" in
     backfill) step_backfill ;;
     create) step_create ;;
     copy) step_copy ;;
     compare) control compare ;;
-    switch) control switch; redirect target; control replicate_back ;;
-    go-back) control go_back; redirect source; control end_way_back ;;
+    switch) step_switch ;;
+    go-back | "go-back --accept-data-loss") step_go_back "${2:-}" ;;
     clean-up) step_clean_up ;;
-    status) step_status ;;
+    status) status=0; on_survivors show_status; exit $status ;;
     *) fail "expected backfill, create, copy, compare, switch, go-back, clean-up or status" ;;
 esac

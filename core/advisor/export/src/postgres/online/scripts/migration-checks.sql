@@ -15,6 +15,8 @@ END $$;
 
 -- Every server publishes changes at some time: first the source, and after the switch the others.
 CREATE PROCEDURE shardlab.check_server(shards integer) LANGUAGE plpgsql AS $$
+DECLARE
+    has_dblink boolean := EXISTS (SELECT FROM pg_available_extensions WHERE name = 'dblink');
 BEGIN
     CALL shardlab.refuse(ARRAY[
         CASE WHEN current_setting('is_superuser') = 'off' THEN 'connect as a superuser' END,
@@ -22,6 +24,7 @@ BEGIN
             THEN 'set wal_level to logical and restart' END,
         CASE WHEN current_setting('synchronous_standby_names') LIKE '%*%'
             THEN 'replace the * in synchronous_standby_names, which would match subscribers' END,
+        CASE WHEN NOT has_dblink THEN 'install the contrib modules, which include dblink' END,
         CASE WHEN shards <> shardlab.shard_count()
             THEN format('SHARDS must list %s URIs', shardlab.shard_count()) END]);
 END $$;
@@ -38,6 +41,25 @@ DECLARE
     problems text[] := ARRAY(SELECT 'it already has tables' FROM shardlab.user_tables LIMIT 1);
 BEGIN
     CALL shardlab.refuse(problems);
+END $$;
+
+-- Puts `public` on the search path for this transaction, as the target's definitions need it. That
+-- is safe only if no other role can have put a function or an operator there.
+CREATE PROCEDURE shardlab.use_public_schema() LANGUAGE plpgsql AS $$
+DECLARE
+    problems text[] := ARRAY(
+        SELECT format('role %I could run code as a superuser through the schema public, so until '
+            'the copy has ended, it must not own that schema or a function or operator in it, nor '
+            'have CREATE on it', rolname)
+        FROM pg_roles, CAST('public' AS regnamespace) AS public
+        WHERE NOT rolsuper AND rolname !~ '^pg_' AND (has_schema_privilege(oid, public, 'CREATE')
+            OR pg_has_role(oid, (SELECT nspowner FROM pg_namespace WHERE oid = public), 'MEMBER')
+            OR oid IN (SELECT proowner FROM pg_proc WHERE pronamespace = public
+                UNION SELECT oprowner FROM pg_operator WHERE oprnamespace = public))
+        ORDER BY rolname LIMIT 3);
+BEGIN
+    CALL shardlab.refuse(problems);
+    SET LOCAL search_path = public, pg_temp;
 END $$;
 
 -- The comment on a backfilled key, by which a later migration recognizes the column.
@@ -104,17 +126,6 @@ CREATE FUNCTION shardlab.trigger_problems(t shardlab.tables) RETURNS SETOF text 
     WHERE tgtype & 3 = 3 AND tgname > 'zz_shardlab' AND t.placement = 'sharded'
 $$;
 
--- The writes that the gate would not see. A subscription's changes fire no statement triggers.
-CREATE FUNCTION shardlab.coverage_problems() RETURNS SETOF text LANGUAGE sql AS $$
-    SELECT format('table %I is not in the export, so it would be left behind', name)
-    FROM shardlab.user_tables WHERE name NOT IN (SELECT name FROM shardlab.tables)
-    UNION
-    SELECT format('subscription %I writes to %I, and cannot be fenced', subname, t.name)
-    FROM shardlab.tables t, shardlab.relations(t)
-    JOIN pg_subscription_rel ON srrelid = relation JOIN pg_subscription s ON s.oid = srsubid
-    WHERE NOT starts_with(subname, 'shardlab_reverse_')
-$$;
-
 CREATE FUNCTION shardlab.table_problems(t shardlab.tables) RETURNS SETOF text
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -127,32 +138,28 @@ BEGIN
         RETURN QUERY SELECT shardlab.column_problems(t) UNION ALL SELECT shardlab.leaf_problems(t)
             UNION ALL SELECT shardlab.trigger_problems(t);
     ELSE
-        RETURN NEXT format('table %I is not in the schema public', t.name);
+        RETURN NEXT format('table %I is not in the schema public, so move it there, or export '
+            'again from `pg_dump --schema=public`', t.name);
     END IF;
 END $$;
 
 -- Each target server needs a slot and a sender for its changes, and two more while it copies.
-CREATE PROCEDURE shardlab.check_source() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE shardlab.check_source(leave_behind text) LANGUAGE plpgsql AS $$
 DECLARE
     streams integer := shardlab.shard_count() + 1;
     used_slots integer := (SELECT count(*) FROM pg_replication_slots);
     used_senders integer := (SELECT count(*) FROM pg_stat_replication);
-    other_schemas text := (SELECT string_agg(DISTINCT quote_ident(schemaname), ', ') FROM pg_tables
-        WHERE schemaname !~ '^(pg_.*|information_schema|public|shardlab)$');
     problems text[] := ARRAY[
         shardlab.setting_problem('max_replication_slots', used_slots + 3 * streams),
         shardlab.setting_problem('max_wal_senders', used_senders + 3 * streams),
         shardlab.setting_problem('max_logical_replication_workers', streams),
         shardlab.setting_problem('max_worker_processes', streams + 1)]
         || ARRAY(SELECT shardlab.table_problems(t) FROM shardlab.tables t)
-        || ARRAY(SELECT shardlab.coverage_problems())
+        || ARRAY(SELECT shardlab.coverage_problems(leave_behind))
         || ARRAY(SELECT format('publication %I would include the helper tables', pubname)
             FROM pg_publication WHERE puballtables);
 BEGIN
     CALL shardlab.refuse(problems);
-    IF other_schemas IS NOT NULL THEN
-        RAISE WARNING 'the tables of these schemas are neither moved nor fenced: %', other_schemas;
-    END IF;
     IF current_setting('max_slot_wal_keep_size') = '-1' THEN
         RAISE WARNING 'without max_slot_wal_keep_size, a stalled shard can fill this disk with WAL';
     END IF;

@@ -3,14 +3,23 @@
 -- The other side keeps its fence, so that a forgotten client still cannot write to it. The
 -- backfilled keys stay too, since the application may use them by now.
 
--- Runs on the coordinator.
 CREATE PROCEDURE shardlab.end_replication() LANGUAGE plpgsql AS $$
 BEGIN
-    IF NOT (shardlab.is_open('source') OR shardlab.is_open('coordinator')) THEN
+    IF NOT EXISTS (SELECT FROM shardlab.servers
+        WHERE CASE WHEN shard IS NULL THEN shardlab.is_open(name) END)
+    THEN
         CALL shardlab.fail('neither side takes writes; run `migrate.sh switch` or `go-back`');
     END IF;
+    -- Without the streams, the shard's rows could no longer be recovered from the source.
+    IF EXISTS (SELECT FROM shardlab.all_servers WHERE shard IS NOT NULL AND shardlab.is_lost(name))
+        AND EXISTS (SELECT FROM shardlab.servers
+            WHERE CASE name WHEN 'source' THEN NOT shardlab.is_open(name) END)
+    THEN
+        CALL shardlab.fail('the target has lost a shard; run `migrate.sh go-back` first');
+    END IF;
     RAISE INFO 'Dropping the subscriptions, slots and publications';
-    PERFORM shardlab.ask('coordinator', 'CALL shardlab.record(''copy is over'')');
+    PERFORM shardlab.ask(name, 'CALL shardlab.record(''copy is over'')') FROM shardlab.servers
+    WHERE name = 'coordinator';
     CALL shardlab.drop_streams('forward');
     CALL shardlab.drop_streams('reverse');
 END $$;
@@ -38,7 +47,8 @@ LANGUAGE sql AS $$
     WHERE t.owner IS NOT NULL AND shardlab.is_done('prepare ' || t.id)
     UNION ALL
     SELECT format('DROP TRIGGER IF EXISTS shardlab_fence ON %s', relation)
-    FROM shardlab.relations(t) WHERE t.owner IS NULL AND to_regclass('shardlab.closed') IS NULL
+    FROM shardlab.entrances(t) AS relation
+    WHERE t.owner IS NULL AND to_regclass('shardlab.closed') IS NULL
 $$;
 
 -- Runs on each server. One table is locked at a time, for a change of the catalog only.

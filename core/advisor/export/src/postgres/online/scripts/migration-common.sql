@@ -3,6 +3,10 @@
 -- The routines build their statements from `shardlab.tables`, which migration-plan.sql fills. A
 -- name from that table enters a statement only as an argument of format(), through %I or %L, and is
 -- never part of a format string.
+--
+-- The sessions are a superuser's, so their search path is only `pg_catalog`. With `public` on it,
+-- any role that can create objects there could define a better match for a call such as
+-- format(text, text), and have its code run as the superuser.
 
 CREATE SCHEMA shardlab;
 
@@ -84,6 +88,41 @@ $$;
 CREATE FUNCTION shardlab.column_type(relation regclass, name text) RETURNS text LANGUAGE sql STABLE
 RETURN (SELECT format_type(atttypid, atttypmod) FROM pg_attribute
     WHERE attrelid = relation AND attname = name AND NOT attisdropped);
+
+-- The export's type names are unqualified. Looking one up in `public` runs none of its code.
+CREATE FUNCTION shardlab.find_type(name text) RETURNS regtype LANGUAGE sql STABLE
+SET search_path = public, pg_temp RETURN name::regtype;
+
+-- The equality of a column's type, if that belongs to an extension such as citext. It is not on the
+-- search path, where `=` would fail, or would compare as text and without an index.
+CREATE FUNCTION shardlab.extension_equality(t shardlab.tables, name text) RETURNS text
+LANGUAGE sql STABLE AS $$
+    WITH RECURSIVE types (id) AS (
+        SELECT atttypid FROM pg_attribute
+        WHERE attrelid = shardlab.qualified(t)::regclass AND attname = name
+        UNION SELECT typbasetype FROM pg_type JOIN types ON oid = id)
+    SELECT format('OPERATOR(%s.%s)', oprnamespace::regnamespace, oprname)
+    FROM types JOIN pg_opclass ON opcintype = id AND opcdefault
+    JOIN pg_am ON pg_am.oid = opcmethod AND amname = 'btree'
+    -- The third strategy of a B-tree is equality.
+    JOIN pg_amop ON (amopfamily, amoplefttype, amoprighttype, amopstrategy) = (opcfamily, id, id, 3)
+    JOIN pg_operator ON pg_operator.oid = amopopr AND oprnamespace <> 'pg_catalog'::regnamespace
+$$;
+
+-- A condition that two rows agree in pairs of columns. Each row is given by its table, its prefix
+-- and its columns.
+CREATE FUNCTION shardlab.matches(t shardlab.tables, prefix text, names text[],
+    other shardlab.tables, other_prefix text, other_names text[]) RETURNS text LANGUAGE sql AS $$
+    SELECT string_agg(format('%s%I %s %s%I', prefix, name,
+        CASE WHEN equality = shardlab.extension_equality(other, other_name)
+            THEN equality ELSE '=' END, other_prefix, other_name), ' AND ')
+    FROM unnest(names, other_names) AS pair (name, other_name),
+        shardlab.extension_equality(t, name) AS equality
+$$;
+
+-- A condition that the row `c` is the row with this prefix.
+CREATE FUNCTION shardlab.is_same_row(t shardlab.tables, prefix text) RETURNS text LANGUAGE sql
+RETURN shardlab.matches(t, 'c.', shardlab.row_identity(t), t, prefix, shardlab.row_identity(t));
 
 CREATE FUNCTION shardlab.has_primary_key(relation regclass) RETURNS boolean LANGUAGE sql STABLE
 RETURN EXISTS (SELECT FROM pg_index WHERE indrelid = relation AND indisprimary);

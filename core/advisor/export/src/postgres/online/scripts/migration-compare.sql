@@ -22,13 +22,17 @@ RETURNS TABLE (server text, row_count numeric, hash_sum numeric) LANGUAGE plpgsq
 DECLARE
     holders text[] := ARRAY(SELECT name FROM shardlab.servers
         WHERE name = 'source' OR shardlab.is_stored(t, shard));
+    get_result text := format('SELECT * FROM %s($1) AS result (counted numeric, summed numeric)',
+        shardlab.dblink_function('dblink_get_result'));
 BEGIN
-    PERFORM dblink_send_query(name, shardlab.checksum_query(t, name)) FROM unnest(holders) name;
     FOREACH server IN ARRAY holders LOOP
-        SELECT * INTO STRICT row_count, hash_sum
-        FROM dblink_get_result(server) AS result (counted numeric, summed numeric);
+        EXECUTE format('SELECT %s($1, $2)', shardlab.dblink_function('dblink_send_query'))
+            USING server, shardlab.checksum_query(t, server);
+    END LOOP;
+    FOREACH server IN ARRAY holders LOOP
+        EXECUTE get_result INTO STRICT row_count, hash_sum USING server;
         -- A connection is free again only after an empty result.
-        PERFORM FROM dblink_get_result(server) AS result (nothing text);
+        EXECUTE get_result USING server;
         RETURN NEXT;
     END LOOP;
 END $$;
@@ -49,11 +53,11 @@ $$;
 
 CREATE PROCEDURE shardlab.compare() LANGUAGE plpgsql AS $$
 DECLARE
-    writable text := CASE WHEN shardlab.is_open('source') THEN 'source' ELSE 'coordinator' END;
+    writable text := CASE WHEN shardlab.is_open('source') THEN 'source' ELSE 'target' END;
     differences text;
 BEGIN
     CALL shardlab.require_copy();
-    IF writable = 'coordinator' THEN
+    IF writable = 'target' THEN
         CALL shardlab.replicate_back();
     END IF;
     PERFORM shardlab.ask('coordinator', 'DELETE FROM shardlab.steps WHERE name = ''compare''');
@@ -61,14 +65,14 @@ BEGIN
     PERFORM shardlab.ask(name, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1')
     FROM shardlab.servers;
     -- This fails if the pause has timed out, in which case the snapshots may not match.
-    PERFORM shardlab.ask('gate', 'COMMIT');
+    CALL shardlab.end_pause(writable, 'COMMIT');
     RAISE INFO 'Writes continue; computing the checksums';
     SELECT string_agg(shardlab.difference(t), ', ') INTO differences FROM shardlab.tables t;
     IF differences IS NOT NULL THEN
         CALL shardlab.fail('the checksums differ: ' || differences);
     END IF;
     PERFORM shardlab.ask('source', 'CALL shardlab.check_keys()') WHERE writable = 'source';
-    PERFORM shardlab.ask('source', 'DELETE FROM shardlab.unverified_writes');
+    PERFORM shardlab.ask(name, 'DELETE FROM shardlab.unverified_writes') FROM shardlab.servers;
     PERFORM shardlab.ask(name, 'COMMIT') FROM shardlab.servers;
     PERFORM shardlab.ask('coordinator', 'CALL shardlab.record(''compare'')');
     RAISE INFO 'The checksums of all tables agree';

@@ -1,110 +1,14 @@
--- Starts, watches and ends replication. These routines run on the coordinator, which reaches every
--- server through dblink, including itself.
---
--- The connections stay open for a whole step, so a pause costs only a few round trips. They close
--- if the step is interrupted, which releases its locks. The calling transaction never writes,
--- because creating a slot waits for all transactions that have.
+-- Starts, watches and ends the streams, through the connections of migration-servers.sql.
 
-CREATE VIEW shardlab.servers (name, shard, uri) AS
-VALUES ('source', NULL::integer, current_setting('shardlab.source')),
-    ('coordinator', NULL, current_setting('shardlab.target'))
-UNION ALL
-SELECT 'shard_' || number - 1, number::integer - 1, uri
-FROM string_to_table(current_setting('shardlab.shards'), ' ') WITH ORDINALITY AS s (uri, number);
-
-CREATE VIEW shardlab.streams AS
+CREATE VIEW shardlab.all_streams AS
 SELECT format('shardlab_%s_%s', direction, name) AS name, direction, publisher, subscriber, shard
-FROM shardlab.servers, LATERAL (VALUES ('forward', 'source', name), ('reverse', name, 'source'))
+FROM shardlab.all_servers, LATERAL (VALUES ('forward', 'source', name), ('reverse', name, 'source'))
     AS ends (direction, publisher, subscriber)
 WHERE name <> 'source';
 
--- Runs a statement on a server, and returns its first value. The arguments are those of format().
-CREATE FUNCTION shardlab.ask(server text, template text, VARIADIC arguments text[] = '{}')
-RETURNS text LANGUAGE plpgsql AS $$
-BEGIN
-    RETURN (SELECT answer FROM dblink(server, format(template, VARIADIC arguments))
-        AS result (answer text) LIMIT 1);
-END $$;
-
-CREATE PROCEDURE shardlab.open_connection(connection text, server text) LANGUAGE plpgsql AS $$
-BEGIN
-    PERFORM dblink_connect(connection, uri) FROM shardlab.servers WHERE name = server;
-    PERFORM dblink_exec(connection, current_setting('shardlab.session_settings'));
-    PERFORM dblink_exec(connection, 'SET application_name = shardlab_migration');
-END $$;
-
--- The step that a server records when it joins this coordinator's migration. Streams have the same
--- names in every migration, so another coordinator could otherwise drop them or open the source.
-CREATE TABLE shardlab.pairing AS SELECT 'paired with ' || gen_random_uuid() AS step;
-
-CREATE PROCEDURE shardlab.check_membership(server text) LANGUAGE plpgsql AS $$
-BEGIN
-    IF NOT shardlab.exists_on(server, 'shardlab.steps') THEN
-        RETURN;
-    END IF;
-    IF shardlab.ask(server, 'SELECT name FROM shardlab.steps WHERE name ^@ %L', 'paired with')
-        <> (SELECT step FROM shardlab.pairing)
-    THEN
-        CALL shardlab.fail(format('%s belongs to the migration of another coordinator', server));
-    END IF;
-    IF starts_with(server, 'shard_') AND NOT shardlab.has_done(server, server) THEN
-        CALL shardlab.fail('SHARDS must list the shards in the same order as for `create`');
-    END IF;
-END $$;
-
--- Text is hashed as bytes, so routing and checksums need the same encoding everywhere.
-CREATE PROCEDURE shardlab.pair_servers() LANGUAGE plpgsql AS $$
-BEGIN
-    IF (SELECT count(DISTINCT shardlab.ask(name, 'SHOW server_encoding')) FROM shardlab.servers) > 1
-    THEN
-        CALL shardlab.fail('all databases must have the encoding of the source');
-    END IF;
-    PERFORM shardlab.ask(name, 'CALL shardlab.record(%L)', step)
-    FROM shardlab.servers, shardlab.pairing;
-END $$;
-
-CREATE PROCEDURE shardlab.connect(exclude_other_runs text) LANGUAGE plpgsql AS $$
-DECLARE
-    server text;
-BEGIN
-    IF (SELECT count(shard) FROM shardlab.servers) <> shardlab.shard_count() THEN
-        CALL shardlab.fail(format('SHARDS must list %s URIs', shardlab.shard_count()));
-    END IF;
-    FOR server IN SELECT name FROM shardlab.servers LOOP
-        CALL shardlab.open_connection(server, server);
-        PERFORM dblink_exec(server, exclude_other_runs);
-        CALL shardlab.check_membership(server);
-    END LOOP;
-END $$;
-
-CREATE FUNCTION shardlab.exists_on(server text, relation text) RETURNS boolean LANGUAGE sql
-RETURN shardlab.ask(server, 'SELECT to_regclass(%L)', relation) IS NOT NULL;
-
-CREATE FUNCTION shardlab.is_open(server text) RETURNS boolean LANGUAGE sql
-RETURN NOT shardlab.exists_on(server, 'shardlab.closed');
-
-CREATE FUNCTION shardlab.has_done(server text, step text) RETURNS boolean LANGUAGE sql
-RETURN CASE WHEN shardlab.exists_on(server, 'shardlab.steps')
-    THEN shardlab.ask(server, 'SELECT shardlab.is_done(%L)', step)::boolean ELSE false END;
-
-CREATE PROCEDURE shardlab.require(server text, step text, command text) LANGUAGE plpgsql AS $$
-BEGIN
-    IF NOT shardlab.has_done(server, step) THEN
-        CALL shardlab.fail(format('run `migrate.sh %s` first', command));
-    END IF;
-END $$;
-
--- Two closed gates prove nothing if the target is a new one, or that of an earlier migration.
-CREATE PROCEDURE shardlab.require_copy() LANGUAGE plpgsql AS $$
-BEGIN
-    CALL shardlab.require('coordinator', 'after-load', 'copy');
-    IF shardlab.has_done('coordinator', 'clean-up') THEN
-        CALL shardlab.fail('this migration has been cleaned up');
-    END IF;
-    IF NOT shardlab.has_done('source', (SELECT step FROM shardlab.pairing)) THEN
-        CALL shardlab.fail('SOURCE is not the database that this target has copied');
-    END IF;
-END $$;
+CREATE VIEW shardlab.streams AS
+SELECT * FROM shardlab.all_streams
+WHERE NOT shardlab.is_lost(publisher) AND NOT shardlab.is_lost(subscriber);
 
 -- The state of a stream's subscription. Its name is NULL if there is none.
 CREATE FUNCTION shardlab.subscription(s shardlab.streams) RETURNS shardlab.subscriptions
@@ -118,14 +22,18 @@ CREATE FUNCTION shardlab.slot(s shardlab.streams, property text) RETURNS text LA
 RETURN shardlab.ask(s.publisher, 'SELECT %I FROM pg_replication_slots
     WHERE slot_name = %L AND database = current_database()', property, s.name);
 
--- Removes whatever exists of a stream.
-CREATE PROCEDURE shardlab.drop_stream(s shardlab.streams) LANGUAGE plpgsql AS $$
+-- Detaching the slot first lets the subscription be dropped without its publisher.
+CREATE PROCEDURE shardlab.drop_subscription(s shardlab.streams) LANGUAGE plpgsql AS $$
 BEGIN
     IF (shardlab.subscription(s)).name IS NOT NULL THEN
         PERFORM shardlab.ask(s.subscriber, 'ALTER SUBSCRIPTION %I DISABLE', s.name);
         PERFORM shardlab.ask(s.subscriber, 'ALTER SUBSCRIPTION %I SET (slot_name = NONE)', s.name);
         PERFORM shardlab.ask(s.subscriber, 'DROP SUBSCRIPTION %I', s.name);
     END IF;
+END $$;
+
+CREATE PROCEDURE shardlab.drop_publication(s shardlab.streams) LANGUAGE plpgsql AS $$
+BEGIN
     WHILE shardlab.slot(s, 'active')::boolean LOOP
         PERFORM shardlab.ask(s.publisher, 'SELECT pg_terminate_backend(active_pid, 1000)
             FROM pg_replication_slots WHERE slot_name = %L', s.name);
@@ -136,11 +44,22 @@ BEGIN
     PERFORM shardlab.ask(s.publisher, 'DROP PUBLICATION IF EXISTS %I', s.name);
 END $$;
 
+-- Removes whatever exists of a stream on the servers that are not lost.
+CREATE PROCEDURE shardlab.drop_stream(s shardlab.streams) LANGUAGE plpgsql AS $$
+BEGIN
+    IF NOT shardlab.is_lost(s.subscriber) THEN
+        CALL shardlab.drop_subscription(s);
+    END IF;
+    IF NOT shardlab.is_lost(s.publisher) THEN
+        CALL shardlab.drop_publication(s);
+    END IF;
+END $$;
+
 CREATE PROCEDURE shardlab.drop_streams(wanted text) LANGUAGE plpgsql AS $$
 DECLARE
     s shardlab.streams;
 BEGIN
-    FOR s IN SELECT * FROM shardlab.streams WHERE direction = wanted LOOP
+    FOR s IN SELECT * FROM shardlab.all_streams WHERE direction = wanted LOOP
         CALL shardlab.drop_stream(s);
     END LOOP;
 END $$;
@@ -161,6 +80,10 @@ BEGIN
         WITH (create_slot = false, enabled = false, copy_data = %3$s)',
         s.name, uri, (s.direction = 'forward')::text)
     FROM shardlab.servers WHERE name = s.publisher;
+EXCEPTION WHEN connection_failure THEN
+    -- A slot without a subscriber would keep WAL until the step is run again.
+    CALL shardlab.drop_stream(s);
+    CALL shardlab.fail(shardlab.connection_problem(s.subscriber, s.publisher, SQLERRM));
 END $$;
 
 CREATE PROCEDURE shardlab.enable_streams(wanted text) LANGUAGE plpgsql AS $$
@@ -189,10 +112,15 @@ CREATE FUNCTION shardlab.has_marker(s shardlab.streams, markers jsonb) RETURNS b
 RETURN shardlab.ask(s.subscriber, 'SELECT 1 FROM shardlab.markers WHERE token = %L',
     markers ->> s.publisher) IS NOT NULL;
 
--- Waits until a subscriber has copied its tables and has the marker. That may take days, so only a
--- stream that keeps failing, or has had no worker for a minute, ends the wait with an error.
-CREATE PROCEDURE shardlab.await_stream(s shardlab.streams, markers jsonb) LANGUAGE plpgsql AS $$
+-- Waits until a subscriber has copied its tables and has the marker, and returns NULL. If the
+-- source refuses a row meanwhile, the result describes it; see migration-conflicts.sql. The wait
+-- may take days, so only a stream that keeps failing, or has had no worker for a minute, causes an
+-- error.
+CREATE FUNCTION shardlab.await_stream(s shardlab.streams, markers jsonb) RETURNS text
+LANGUAGE plpgsql AS $$
 DECLARE
+    subscriber_started text := shardlab.ask(s.subscriber, 'SELECT now()');
+    conflict text;
     state shardlab.subscriptions := shardlab.subscription(s);
     earlier_errors bigint := state.errors;
     started timestamptz := clock_timestamp();
@@ -200,6 +128,9 @@ DECLARE
     last_tables_to_copy bigint;
 BEGIN
     WHILE NOT (state.tables_to_copy = 0 AND shardlab.has_marker(s, markers)) LOOP
+        conflict := shardlab.ask(s.subscriber, 'SELECT description FROM shardlab.conflicts
+            WHERE stream = %L AND refused_at > %L', s.name, subscriber_started);
+        EXIT WHEN conflict IS NOT NULL;
         IF state.is_running OR state.tables_to_copy IS DISTINCT FROM last_tables_to_copy THEN
             last_running := clock_timestamp();
             last_tables_to_copy := state.tables_to_copy;
@@ -212,17 +143,35 @@ BEGIN
         PERFORM pg_sleep(least(0.01 + extract(epoch FROM clock_timestamp() - started) / 10, 5));
         state := shardlab.subscription(s);
     END LOOP;
+    RETURN conflict;
 END $$;
 
 -- Waits until all that has committed so far has been applied.
+--
+-- If a value moves between shards, the source may get the new row before the old one is deleted. A
+-- conflict therefore counts only in the second round, when the other streams have caught up.
 CREATE PROCEDURE shardlab.catch_up(wanted text) LANGUAGE plpgsql AS $$
 DECLARE
     markers jsonb := shardlab.write_markers(wanted);
     s shardlab.streams;
+    conflict text;
+    is_stopped boolean := false;
 BEGIN
+    PERFORM shardlab.await_stream(stream, markers) FROM shardlab.streams stream
+    WHERE direction = wanted;
     FOR s IN SELECT * FROM shardlab.streams WHERE direction = wanted LOOP
-        CALL shardlab.await_stream(s, markers);
+        conflict := shardlab.await_stream(s, markers);
+        -- The values stay out of the error, which the server would log.
+        IF conflict IS NOT NULL THEN
+            RAISE INFO 'The changes of % wait, because %', s.publisher, conflict;
+            is_stopped := true;
+        END IF;
     END LOOP;
+    IF is_stopped THEN
+        CALL shardlab.fail('the source refuses a row of the target, and nothing is lost; for a '
+            'duplicate, use the coordinator to change or delete the OTHER row with that key, which '
+            'the source already has, and run this step again; runbook.md covers the other cases');
+    END IF;
 END $$;
 
 CREATE PROCEDURE shardlab.copy_rows() LANGUAGE plpgsql AS $$

@@ -9,11 +9,13 @@
 -- ones. With a single lock, the order in which the application locks its tables does not matter.
 -- The flag is a table instead of a row, because even a transaction with an old snapshot sees the
 -- current catalog.
+--
+-- Each shard has a gate too, since a client can connect to it directly.
 
 CREATE TABLE shardlab.gate ();
 
 -- Writes that may have left the two sides different. A successful comparison deletes the rows of
--- its snapshot, and a handover is refused while the source has any.
+-- its snapshot, and a handover is refused while a server has any.
 CREATE TABLE shardlab.unverified_writes (reason text NOT NULL);
 
 CREATE FUNCTION shardlab.is_subscription_worker() RETURNS boolean LANGUAGE sql
@@ -37,6 +39,10 @@ BEGIN
     THEN
         INSERT INTO shardlab.unverified_writes
         VALUES (format('%I was written under session_replication_role = replica', TG_TABLE_NAME));
+    -- Only the coordinator's copy of a reference table goes back to the source.
+    ELSIF TG_ARGV[0] = 'copy' AND current_setting('application_name') !~ '^postgres_fdw' THEN
+        INSERT INTO shardlab.unverified_writes
+        VALUES (format('this shard''s copy of %I was written directly', TG_TABLE_NAME));
     END IF;
     -- Replicating one shard's TRUNCATE to the source would also remove the other shards' rows.
     IF TG_OP = 'TRUNCATE' THEN
@@ -51,15 +57,29 @@ BEGIN
     CREATE TABLE IF NOT EXISTS shardlab.closed ();
 END $$;
 
--- The statements that fence a table. A statement may name a partition, so each one gets the
--- trigger. A foreign table cannot have a trigger for TRUNCATE, but its shard has one.
-CREATE FUNCTION shardlab.fence_statements(t shardlab.tables) RETURNS text LANGUAGE sql AS $$
+CREATE PROCEDURE shardlab.open_gate() LANGUAGE plpgsql AS $$
+BEGIN
+    DROP TABLE IF EXISTS shardlab.closed;
+END $$;
+
+-- The relations through which a statement can write to a table. A statement trigger fires only for
+-- the one that the statement names, which may be a partition, or a shard's parent in `sharding`.
+CREATE FUNCTION shardlab.entrances(t shardlab.tables) RETURNS SETOF regclass LANGUAGE sql AS $$
+    SELECT relation FROM shardlab.relations(t)
+    UNION SELECT relid FROM pg_partition_ancestors(to_regclass(shardlab.qualified(t)))
+$$;
+
+-- The statements that fence a table. A foreign table cannot have a trigger for TRUNCATE, but its
+-- shard has one.
+CREATE FUNCTION shardlab.fence_statements(t shardlab.tables, is_copy boolean = false) RETURNS text
+LANGUAGE sql AS $$
     SELECT string_agg(format(
         'CREATE TRIGGER shardlab_fence BEFORE INSERT OR UPDATE OR DELETE %2$s ON %1$s
-            EXECUTE FUNCTION shardlab.pass_gate();
-        ALTER TABLE %1$s ENABLE ALWAYS TRIGGER shardlab_fence',
-        relation, CASE WHEN kind <> 'f' THEN 'OR TRUNCATE' END), '; ')
-    FROM shardlab.relations(t)
+            EXECUTE FUNCTION shardlab.pass_gate(%3$s);
+        ALTER TABLE %1$s ENABLE ALWAYS TRIGGER shardlab_fence', relation,
+        CASE WHEN relkind <> 'f' THEN 'OR TRUNCATE' END,
+        CASE WHEN is_copy THEN '''copy''' END), '; ')
+    FROM shardlab.entrances(t) AS relation JOIN pg_class ON oid = relation
 $$;
 
 -- Logical replication does not carry DDL. Temporary tables, views and grants remain allowed. A
@@ -96,40 +116,45 @@ CREATE FUNCTION shardlab.freeze_schema_statement() RETURNS text LANGUAGE sql IMM
         ALTER EVENT TRIGGER shardlab_refuse_ddl ENABLE ALWAYS$sql$
 $$;
 
--- Fences the new tables of the coordinator or a shard.
-CREATE PROCEDURE shardlab.guard_target() LANGUAGE plpgsql AS $$
+-- Fences the new tables of the coordinator or a shard, which stay closed until the switch.
+CREATE PROCEDURE shardlab.guard_target(is_shard boolean) LANGUAGE plpgsql AS $$
 DECLARE
     t shardlab.tables;
 BEGIN
     FOR t IN SELECT * FROM shardlab.tables LOOP
-        EXECUTE coalesce(shardlab.fence_statements(t), '');
+        EXECUTE coalesce(shardlab.fence_statements(t, is_shard AND t.placement = 'reference'), '');
     END LOOP;
+    CALL shardlab.close_gate();
     EXECUTE shardlab.freeze_schema_statement();
 END $$;
 
--- Runs on the source during a handover, so it reads no table of the application. Under
--- `shardlab.allow_ddl`, a statement such as DISABLE TRIGGER ALL may have removed a fence.
-CREATE PROCEDURE shardlab.check_handover(is_writable boolean) LANGUAGE plpgsql AS $$
-DECLARE
-    problems text[] := ARRAY(SELECT DISTINCT reason || ', so run `migrate.sh compare` again'
-        FROM shardlab.unverified_writes);
-BEGIN
-    IF is_writable THEN
-        problems := problems || ARRAY(SELECT shardlab.coverage_problems()) || ARRAY(
-            SELECT format('table %s needs ENABLE ALWAYS TRIGGER shardlab_fence, and then another '
-                'comparison', relation)
-            FROM shardlab.tables t, shardlab.relations(t)
-            WHERE t.owner IS NULL AND NOT EXISTS (SELECT FROM pg_trigger
-                WHERE tgrelid = relation AND tgname = 'shardlab_fence' AND tgenabled = 'A'));
-    END IF;
-    CALL shardlab.refuse(problems);
-END $$;
+-- The reasons why this server forbids a handover; NULL if there are none. The function runs during
+-- the pause, so it reads no table of the application. Under `shardlab.allow_ddl`, a statement such
+-- as DISABLE TRIGGER ALL may have removed a fence.
+CREATE FUNCTION shardlab.fence_problems(is_writable boolean, leave_behind text) RETURNS text
+LANGUAGE sql AS $$
+    SELECT string_agg(problem, '; ') FROM (
+        SELECT reason || ', so run `migrate.sh compare` again' FROM shardlab.unverified_writes
+        UNION
+        SELECT shardlab.coverage_problems(leave_behind) WHERE is_writable
+        UNION
+        SELECT format('table %s needs ENABLE ALWAYS TRIGGER shardlab_fence, and then another '
+            'comparison', relation)
+        FROM shardlab.tables t, shardlab.entrances(t) AS relation
+        WHERE is_writable AND t.owner IS NULL AND NOT EXISTS (SELECT FROM pg_trigger
+            WHERE tgrelid = relation AND tgname = 'shardlab_fence' AND tgenabled = 'A')
+    ) problems (problem)
+$$;
+
+-- The open transactions that have passed the gate. A prepared transaction has no process ID.
+CREATE VIEW shardlab.writers AS
+SELECT pid FROM pg_locks
+WHERE relation = 'shardlab.gate'::regclass AND granted
+    AND database = (SELECT oid FROM pg_database WHERE datname = current_database());
 
 -- The process IDs of the transactions that have written and are older than `age`, if any.
 CREATE FUNCTION shardlab.long_writers(age interval) RETURNS text LANGUAGE sql AS $$
     SELECT string_agg(DISTINCT coalesce(pid::text, 'a prepared transaction'), ', ')
-    FROM pg_locks LEFT JOIN pg_stat_activity USING (pid)
-    WHERE relation = 'shardlab.gate'::regclass AND granted
-        AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
-        AND (pid IS NULL OR xact_start < clock_timestamp() - age)
+    FROM shardlab.writers LEFT JOIN pg_stat_activity USING (pid)
+    WHERE pid IS NULL OR xact_start < clock_timestamp() - age
 $$;

@@ -26,6 +26,11 @@ END;
 CREATE FUNCTION shardlab.is_stored(t shardlab.tables, shard integer) RETURNS boolean LANGUAGE sql
 RETURN t.placement = 'reference' OR shard IS NOT NULL AND (t.placement = 'sharded' OR shard = 0);
 
+-- Whether a target server's reverse stream carries a table.
+CREATE FUNCTION shardlab.is_sent_back(t shardlab.tables, shard integer) RETURNS boolean LANGUAGE sql
+RETURN shardlab.is_stored(t, shard) AND t.owner IS NULL
+    AND (t.placement <> 'reference' OR shard IS NULL);
+
 CREATE PROCEDURE shardlab.publish(stream text, direction text, shard integer)
 LANGUAGE plpgsql AS $$
 DECLARE
@@ -33,8 +38,8 @@ DECLARE
         SELECT string_agg(', ' || shardlab.qualified(t) ||
             CASE direction WHEN 'forward' THEN shardlab.row_filter(t, shard) ELSE '' END, '')
         FROM shardlab.tables t
-        WHERE shardlab.is_stored(t, shard) AND (direction = 'forward'
-            OR owner IS NULL AND (placement <> 'reference' OR shard IS NULL)));
+        WHERE CASE direction WHEN 'forward' THEN shardlab.is_stored(t, shard)
+            ELSE shardlab.is_sent_back(t, shard) END);
 BEGIN
     IF NOT EXISTS (SELECT FROM pg_publication WHERE pubname = stream) THEN
         EXECUTE format('CREATE PUBLICATION %I FOR TABLE shardlab.markers%s

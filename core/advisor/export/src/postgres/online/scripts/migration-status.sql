@@ -1,6 +1,6 @@
 -- Shows the state of one server. The script takes no lock, so it can run beside any step.
 
-SELECT format('%s on %s, port %s%s', current_database(), :'HOST', :'PORT',
+SELECT format('%s: database %s on %s, port %s%s', :'name', current_database(), :'HOST', :'PORT',
     CASE WHEN to_regclass('shardlab.closed') IS NOT NULL THEN ', refuses writes' END);
 
 SELECT format('  slot %s is %s, lags by %s and retains %s of WAL (%s)', slot_name,
@@ -15,3 +15,9 @@ SELECT format('  subscription %s has copied %s of %s tables, with %s errors', su
 FROM pg_stat_subscription_stats JOIN pg_subscription_rel ON srsubid = subid
 WHERE starts_with(subname, 'shardlab_')
 GROUP BY subname;
+
+SELECT to_regclass('shardlab.conflicts') IS NOT NULL AS is_installed \gset
+\if :is_installed
+    SELECT format('  subscription %s is STOPPED, because %s', stream, description)
+    FROM shardlab.conflicts;
+\endif

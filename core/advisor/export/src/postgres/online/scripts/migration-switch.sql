@@ -1,47 +1,76 @@
 -- Hands the writes from the source to the target, and back.
 --
--- A handover locks the gate of the writable side (see migration-fence.sql), waits until the other
--- side has applied everything, and advances its sequences. It then closes the one gate and opens
+-- A handover locks the gates of the writable side (see migration-fence.sql), waits until the other
+-- side has applied everything, and advances its sequences. It then closes the one side and opens
 -- the other. None of this reads a table, so the pause does not depend on the amount of data.
 --
--- Closing the gate is the commit point. An interruption before it only releases the lock, and the
--- waiting writes continue. After it, both gates are closed until the step is run again.
+-- Closing a gate is the commit point. An interruption before it only releases the locks, and the
+-- waiting writes continue. After it, the application cannot write until the step is run again.
 --
--- Invariant: at most one gate is open, and the side whose gate is open has every acknowledged
--- write. While both are closed, both sides have them, so either gate may be opened.
+-- Invariant: while the source's gate is open, all gates of the target are closed, and the source
+-- has every acknowledged write. From the first switch until then, the target has them all.
+--
+-- Invariant: the coordinator's gate opens last and closes first, so while it is open, all are.
 --
 -- Invariant: streams are enabled in only one direction, and a reverse stream starts after the last
 -- change that came forward. No change can therefore return to the side on which it was made.
 
+-- The name of the connection that locks a server's gate.
+CREATE FUNCTION shardlab.gate_of(server text) RETURNS text LANGUAGE sql IMMUTABLE
+RETURN 'gate of ' || server;
+
+-- Runs statements that end the transactions which lock the gates of a side.
+CREATE PROCEDURE shardlab.end_pause(side text, statements text) LANGUAGE sql AS $$
+    SELECT shardlab.ask(shardlab.gate_of(name), statements) FROM shardlab.servers_of(side) name
+$$;
+
+CREATE FUNCTION shardlab.milliseconds_until(deadline timestamptz) RETURNS integer LANGUAGE sql
+RETURN greatest(ceil(extract(epoch FROM deadline - clock_timestamp()) * 1000), 1);
+
+-- A write through the coordinator passes its gate before that of a shard, so the locks are taken in
+-- the same order. If the step hangs, or waits for a server that does, each server ends its pause.
+CREATE FUNCTION shardlab.lock_gates(side text, deadline timestamptz) RETURNS boolean
+LANGUAGE plpgsql AS $$
+DECLARE
+    gate text;
+BEGIN
+    FOR gate IN SELECT shardlab.gate_of(name) FROM shardlab.servers_of(side) name LOOP
+        PERFORM shardlab.ask(gate, 'BEGIN; SET LOCAL lock_timeout = %s;
+            LOCK TABLE shardlab.gate IN EXCLUSIVE MODE',
+            (1 + shardlab.milliseconds_until(deadline) / 2)::text);
+        PERFORM shardlab.ask(gate, 'SET LOCAL idle_in_transaction_session_timeout = %s',
+            (400 + shardlab.milliseconds_until(deadline))::text);
+    END LOOP;
+    RETURN true;
+EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+    CALL shardlab.end_pause(side, 'ROLLBACK');
+    RETURN false;
+END $$;
+
 -- Tries to hold back the writes of a side until the other has caught up. On success, it returns
--- NULL and leaves the lock with the connection `gate`. Otherwise, it returns the obstacle.
+-- NULL and leaves the gates locked. Otherwise, it returns the obstacle.
 CREATE FUNCTION shardlab.try_pause(writable text, wanted text) RETURNS text LANGUAGE plpgsql AS $$
 DECLARE
-    limit_ms integer := current_setting('shardlab.pause_limit_ms');
-    deadline timestamptz := clock_timestamp() + limit_ms * interval '1ms';
-    long_writers text :=
-        shardlab.ask(writable, 'SELECT shardlab.long_writers(%L)', limit_ms || 'ms');
+    pause_limit text := current_setting('shardlab.pause_limit_ms') || 'ms';
+    long_writers text := (
+        SELECT string_agg(shardlab.ask(name, 'SELECT shardlab.long_writers(%L)', pause_limit)
+            || ' on ' || name, '; ')
+        FROM shardlab.servers_of(writable) name);
+    deadline timestamptz := clock_timestamp() + pause_limit::interval;
     markers jsonb;
     s shardlab.streams;
 BEGIN
     IF long_writers IS NOT NULL THEN
         RETURN 'these processes are in long transactions: ' || long_writers;
     END IF;
-    BEGIN
-        PERFORM shardlab.ask('gate', 'BEGIN; SET LOCAL lock_timeout = %s;
-            LOCK TABLE shardlab.gate IN EXCLUSIVE MODE', greatest(limit_ms / 2, 1)::text);
-    EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
-        PERFORM shardlab.ask('gate', 'ROLLBACK');
+    IF NOT shardlab.lock_gates(writable, deadline) THEN
         RETURN 'a transaction did not end in time';
-    END;
-    -- If the coordinator hangs or waits for a server that does, the writable side ends the pause.
-    PERFORM shardlab.ask('gate', 'SET LOCAL idle_in_transaction_session_timeout = %s',
-        (400 + greatest(ceil(extract(epoch FROM deadline - clock_timestamp()) * 1000), 0))::text);
+    END IF;
     markers := shardlab.write_markers(wanted);
     FOR s IN SELECT * FROM shardlab.streams WHERE direction = wanted LOOP
         WHILE NOT shardlab.has_marker(s, markers) LOOP
             IF clock_timestamp() > deadline THEN
-                PERFORM shardlab.ask('gate', 'ROLLBACK');
+                CALL shardlab.end_pause(writable, 'ROLLBACK');
                 RETURN s.subscriber || ' did not catch up in time';
             END IF;
             PERFORM pg_sleep(0.005);
@@ -53,10 +82,13 @@ END $$;
 CREATE PROCEDURE shardlab.pause_writes(writable text) LANGUAGE plpgsql AS $$
 DECLARE
     direction text := CASE writable WHEN 'source' THEN 'forward' ELSE 'reverse' END;
+    server text;
     obstacle text;
 BEGIN
     CALL shardlab.enable_streams(direction);
-    CALL shardlab.open_connection('gate', writable);
+    FOR server IN SELECT shardlab.servers_of(writable) LOOP
+        CALL shardlab.open_connection(shardlab.gate_of(server), server);
+    END LOOP;
     FOR attempt IN 1..5 LOOP
         -- The second round covers the writes that arrived during the first, which may be long.
         CALL shardlab.catch_up(direction);
@@ -96,28 +128,42 @@ BEGIN
     END LOOP;
 END $$;
 
--- Checks that nothing forbids a handover, and advances the successor's sequences.
-CREATE PROCEDURE shardlab.prepare_successor(writable text, successor text) LANGUAGE plpgsql AS $$
+CREATE FUNCTION shardlab.handover_problems(writable text) RETURNS SETOF text LANGUAGE sql AS $$
+    SELECT format('on %s, %s', name, problems)
+    FROM shardlab.servers, shardlab.ask(name, 'SELECT shardlab.fence_problems(%L, %L)',
+        (name IN (SELECT shardlab.servers_of(writable)))::text,
+        current_setting('shardlab.leave_behind')) AS problems
+    WHERE problems IS NOT NULL
+$$;
+
+-- Checks that nothing forbids a handover, and advances the other side's sequences.
+CREATE PROCEDURE shardlab.prepare_successor(writable text) LANGUAGE plpgsql AS $$
+DECLARE
+    problems text := array_to_string(ARRAY(SELECT shardlab.handover_problems(writable)), '; ');
+    giver text := CASE writable WHEN 'source' THEN 'source' ELSE 'coordinator' END;
+    taker text := CASE writable WHEN 'source' THEN 'coordinator' ELSE 'source' END;
 BEGIN
-    PERFORM shardlab.ask('source', 'CALL shardlab.check_handover(%s)', (writable = 'source')::text);
-    PERFORM shardlab.ask(successor, 'CALL shardlab.advance_sequences(%L)',
-        shardlab.ask(writable, 'SELECT shardlab.sequence_positions()'));
+    IF problems <> '' THEN
+        CALL shardlab.fail(problems);
+    END IF;
+    PERFORM shardlab.ask(taker, 'CALL shardlab.advance_sequences(%L)',
+        shardlab.ask(giver, 'SELECT shardlab.sequence_positions()'));
 END $$;
 
--- Leaves both gates closed, with all writes and sequence positions on both sides.
-CREATE PROCEDURE shardlab.hand_over(writable text, successor text) LANGUAGE plpgsql AS $$
+-- Leaves all gates closed, with all writes and sequence positions on both sides.
+CREATE PROCEDURE shardlab.hand_over(writable text) LANGUAGE plpgsql AS $$
 BEGIN
     -- A trial outside the pause reports any error early, and warms the caches.
-    CALL shardlab.prepare_successor(writable, successor);
+    CALL shardlab.prepare_successor(writable);
     CALL shardlab.pause_writes(writable);
-    CALL shardlab.prepare_successor(writable, successor);
+    CALL shardlab.prepare_successor(writable);
     IF writable = 'source' THEN
         CALL shardlab.skip_forwarded_changes();
     ELSE
         -- The source has applied the last changes asynchronously. A commit there flushes them.
         PERFORM shardlab.write_markers('forward');
     END IF;
-    PERFORM shardlab.ask('gate', 'CALL shardlab.close_gate(); COMMIT');
+    CALL shardlab.end_pause(writable, 'CALL shardlab.close_gate(); COMMIT');
     RAISE INFO 'The % now refuses writes', writable;
 END $$;
 
@@ -131,44 +177,60 @@ BEGIN
             CALL shardlab.fail('the migration has gone back; a new one needs an empty target');
         END IF;
         CALL shardlab.require('coordinator', 'compare', 'compare');
+        PERFORM shardlab.ask('coordinator', 'CALL shardlab.check_user_mappings()');
         RAISE INFO 'Preparing the way back';
+        PERFORM shardlab.ask('source', 'CALL shardlab.watch_conflicts(%L)',
+            current_setting('shardlab.source'));
         -- The slots of an earlier attempt would have much WAL to skip.
         CALL shardlab.drop_streams('reverse');
         FOR s IN SELECT * FROM shardlab.streams WHERE direction = 'reverse' LOOP
             CALL shardlab.create_stream(s);
         END LOOP;
-        CALL shardlab.hand_over('source', 'coordinator');
+        CALL shardlab.hand_over('source');
     END IF;
-    PERFORM shardlab.ask('coordinator',
-        'CALL shardlab.record(''copy is over''); DROP TABLE IF EXISTS shardlab.closed');
+    PERFORM shardlab.ask('coordinator', 'CALL shardlab.record(''copy is over'')');
+    PERFORM shardlab.ask(name, 'CALL shardlab.open_gate()') FROM shardlab.servers
+    WHERE shard IS NOT NULL;
+    PERFORM shardlab.ask('coordinator', 'CALL shardlab.open_gate()');
     RAISE INFO 'The target takes writes';
 END $$;
 
 -- Reverses the direction of replication. The reverse slots keep the target's writes until then.
-CREATE PROCEDURE shardlab.replicate_back() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE shardlab.reverse_streams() LANGUAGE plpgsql AS $$
 BEGIN
-    IF NOT shardlab.is_open('coordinator') THEN
-        CALL shardlab.fail('neither side takes writes; run `migrate.sh switch` or `go-back`');
-    END IF;
     CALL shardlab.drop_streams('forward');
     CALL shardlab.enable_streams('reverse');
     RAISE INFO 'The source follows the target';
 END $$;
 
+CREATE PROCEDURE shardlab.replicate_back() LANGUAGE plpgsql AS $$
+BEGIN
+    IF NOT shardlab.is_open('coordinator') THEN
+        CALL shardlab.fail('neither side takes writes; run `migrate.sh switch` or `go-back`');
+    END IF;
+    CALL shardlab.reverse_streams();
+END $$;
+
+-- A target that has ever been open hands over even if its gates are closed. An interrupted step may
+-- have closed only some of them, or, if it was forced, closed them before the source caught up.
 CREATE PROCEDURE shardlab.go_back() LANGUAGE plpgsql AS $$
 BEGIN
     CALL shardlab.require_copy();
-    IF shardlab.is_open('coordinator') THEN
-        CALL shardlab.replicate_back();
-        CALL shardlab.hand_over('coordinator', 'source');
+    IF NOT shardlab.is_open('source') AND shardlab.has_done('coordinator', 'copy is over') THEN
+        CALL shardlab.reverse_streams();
+        CALL shardlab.hand_over('target');
     END IF;
-    PERFORM shardlab.ask('source', 'DROP TABLE IF EXISTS shardlab.closed');
+    PERFORM shardlab.ask('source', 'CALL shardlab.open_gate()');
     RAISE INFO 'The source takes writes';
 END $$;
 
+-- A gate of the target is still open only if its server was lost, and has returned.
 CREATE PROCEDURE shardlab.end_way_back() LANGUAGE plpgsql AS $$
 BEGIN
+    CALL shardlab.require_copy();
     IF shardlab.is_open('source') THEN
+        PERFORM shardlab.ask(name, 'CALL shardlab.close_gate()')
+        FROM shardlab.servers_of('target') name;
         CALL shardlab.drop_streams('reverse');
     END IF;
 END $$;

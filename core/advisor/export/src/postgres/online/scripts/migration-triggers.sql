@@ -31,8 +31,8 @@ CREATE FUNCTION shardlab.needs_shard_column(t shardlab.tables) RETURNS boolean L
 $$;
 
 -- An expression for `shardlab_shard`. The key is converted through text, as replication does it.
-CREATE FUNCTION shardlab.shard_number(t shardlab.tables, prefix text) RETURNS text LANGUAGE sql
-SET search_path = pg_catalog, pg_temp AS $$
+CREATE FUNCTION shardlab.shard_number(t shardlab.tables, prefix text) RETURNS text
+LANGUAGE sql AS $$
     SELECT format('(SELECT s.n FROM generate_series(0, %s) s (n) WHERE %s AND %s)',
         shardlab.shard_count() - 1, shardlab.is_complete(t, prefix),
         shardlab.hashes_to(t, 's.n', shardlab.list(prefix || '%I::text::%s', ', ', t.shard_key,
@@ -42,7 +42,8 @@ $$;
 
 -- A condition that the row `p` is the parent of the row with this prefix.
 CREATE FUNCTION shardlab.is_parent(t shardlab.tables, prefix text) RETURNS text LANGUAGE sql
-RETURN shardlab.list('p.%I = ' || prefix || '%I', ' AND ', t.parent_columns, t.child_columns);
+RETURN shardlab.matches(
+    shardlab.table_named(t.parent), 'p.', t.parent_columns, t, prefix, t.child_columns);
 
 -- A condition that an UPDATE has changed any of these columns. Some types lack an equality.
 CREATE FUNCTION shardlab.has_changed(columns text[]) RETURNS text LANGUAGE sql
@@ -93,8 +94,7 @@ BEGIN
         format('UPDATE %1$s c SET %2$I = NULL WHERE %3$s AND EXISTS (SELECT %4$s AND %5$s);
             INSERT INTO shardlab.unverified_writes SELECT %6$L FROM %1$s c
             WHERE %3$s AND NOT (%7$s) AND NOT EXISTS (SELECT %8$s);',
-            shardlab.qualified(t), t.shard_key[1],
-            shardlab.list('c.%1$I = NEW.%1$I', ' AND ', shardlab.row_identity(t)), parent_rows,
+            shardlab.qualified(t), t.shard_key[1], shardlab.is_same_row(t, 'NEW.'), parent_rows,
             shardlab.differs_from_parent(t), format('a row of %I had no parent', t.name),
             shardlab.is_complete(t, 'c.'), format('FROM %s p WHERE %s',
                 shardlab.qualified(parent), shardlab.is_parent(t, 'c.'))),
@@ -123,7 +123,7 @@ DECLARE
 BEGIN
     CALL shardlab.create_trigger('lock_parent_' || t.id, 'BEFORE ' || on_update,
         format('PERFORM FROM %s p WHERE %s FOR UPDATE;', shardlab.qualified(parent),
-            shardlab.list('p.%1$I = OLD.%1$I', ' AND ', t.parent_columns)));
+            shardlab.matches(parent, 'p.', t.parent_columns, parent, 'OLD.', t.parent_columns)));
     CALL shardlab.create_trigger('propagate_key_' || t.id, 'AFTER ' || on_update, format(
         'IF %s AND current_setting(''transaction_isolation'') <> ''read committed'' THEN
             RAISE feature_not_supported USING MESSAGE =
@@ -132,7 +132,7 @@ BEGIN
             UPDATE %s c SET %I = NULL WHERE %s;
         END IF;',
         had_key, is_change, shardlab.qualified(t), t.shard_key[1],
-        shardlab.list('c.%I = NEW.%I', ' AND ', t.child_columns, t.parent_columns)));
+        shardlab.matches(t, 'c.', t.child_columns, parent, 'NEW.', t.parent_columns)));
 END $$;
 
 CREATE PROCEDURE shardlab.add_row_id(t shardlab.tables) LANGUAGE plpgsql AS $$
@@ -170,8 +170,8 @@ CREATE PROCEDURE shardlab.add_lookup(t shardlab.tables) LANGUAGE plpgsql AS $$
 DECLARE
     owner text := shardlab.qualified(shardlab.table_named(t.owner));
     identity text[] := shardlab.row_identity(t);
-    is_old text := shardlab.list('c.%1$I = OLD.%1$I', ' AND ', identity);
-    is_new text := shardlab.list('c.%1$I = NEW.%1$I', ' AND ', identity);
+    is_old text := shardlab.is_same_row(shardlab.table_named(t.owner), 'OLD.');
+    is_new text := shardlab.is_same_row(shardlab.table_named(t.owner), 'NEW.');
 BEGIN
     EXECUTE format('CREATE TABLE %1$s AS SELECT %2$s FROM %3$s WITH NO DATA;
         ALTER TABLE %1$s ADD PRIMARY KEY (%4$s)', shardlab.qualified(t),
@@ -195,7 +195,8 @@ END $$;
 CREATE PROCEDURE shardlab.add_routing(t shardlab.tables) LANGUAGE plpgsql AS $$
 BEGIN
     EXECUTE format('CREATE TABLE %s (%s) PARTITION BY HASH (%s)', shardlab.router(t),
-        shardlab.list('%I %s', ', ', t.shard_key, t.key_types),
+        shardlab.list('%I %s', ', ', t.shard_key,
+            ARRAY(SELECT format_type(shardlab.find_type(name), -1) FROM unnest(t.key_types) name)),
         shardlab.list('%I', ', ', t.shard_key));
     IF shardlab.needs_shard_column(t) THEN
         EXECUTE format('ALTER TABLE %s ADD COLUMN shardlab_shard integer', shardlab.qualified(t));

@@ -7,6 +7,8 @@
 //! No value from the input may reach a report, so the procedure begins with a query that finds the
 //! tenant.
 
+mod postgres;
+
 use super::verdict::missing_input;
 use super::{decimal, percent};
 use crate::Advisor;
@@ -27,17 +29,24 @@ pub(super) fn advice(advisor: &Advisor) -> Option<IsolationAdvice> {
     let sentences = [
         gain(placed, tenant.relief, advisor.options.shards),
         fit(&advisor.load, &tenant, &placed.table),
-        "The other figures and the export describe the design before the move. The steps below \
-         are an outline, and have not been run."
-            .into(),
+        "The other figures and the export describe the design before the move.".into(),
+        validation(advisor.options.target).into(),
     ];
     let mut steps = vec![find_tenant(advisor.options.target, placed, tenant.relief.measure)];
-    steps.extend(procedure(advisor.options.target, placed));
+    steps.extend(procedure(advisor.options.target, placed, advisor.options.shards));
     Some(IsolationAdvice {
         design: candidate.name.clone(),
         explanation: sentences.join(" "),
         steps,
     })
+}
+
+fn validation(target: Target) -> &'static str {
+    if target == Target::Postgres {
+        "The test suite runs the steps below on PostgreSQL, with another schema."
+    } else {
+        "The steps below are an outline, and have not been run."
+    }
 }
 
 fn gain(placed: &TableDesign, relief: Relief, shards: usize) -> String {
@@ -110,11 +119,11 @@ fn find_tenant(target: Target, placed: &TableDesign, measure: Measure) -> Isolat
 }
 
 /// The steps that move one tenant to a new server; none if the target cannot do so.
-fn procedure(target: Target, placed: &TableDesign) -> Vec<IsolationStep> {
+fn procedure(target: Target, placed: &TableDesign, shards: usize) -> Vec<IsolationStep> {
     let (table, key) = (identifier(&placed.table), identifier(&placed.key[0]));
     match target {
         Target::Citus => citus(&table),
-        Target::Postgres => postgres(&placed.table, &key),
+        Target::Postgres => postgres::steps(&table, &key, shards),
         Target::Vitess => vitess(),
         Target::CockroachDb => cockroachdb(&table, &key),
         Target::MongoDb => mongodb(),
@@ -139,34 +148,6 @@ fn citus(table: &str) -> Vec<IsolationStep> {
             "Keep new shards off that worker. The rebalancer would also drain it, so move shards \
              by hand from then on, or give the rebalancer a strategy that pins this one.",
             "SELECT citus_set_node_property('NEW_HOST', 5432, 'shouldhaveshards', false)",
-        ),
-    ]
-}
-
-fn postgres(name: &str, key: &str) -> Vec<IsolationStep> {
-    let (table, remote_name) = (identifier(name), postgres_literal(name));
-    vec![
-        step(
-            "Hash partitions cannot single out a value. Before loading, declare each table of the \
-             group on the coordinator with PARTITION BY LIST, and give the tenant a partition on \
-             the new server.",
-            format!(
-                "CREATE FOREIGN TABLE TENANT_PART PARTITION OF {table} FOR VALUES IN (TENANT) \
-                 SERVER NEW_SERVER OPTIONS (table_name {remote_name})"
-            ),
-        ),
-        step(
-            "Put the exported hash partitions under a default partition, which takes all other \
-             tenants.",
-            format!(
-                "CREATE TABLE SHARED_PART PARTITION OF {table} DEFAULT PARTITION BY HASH ({key})"
-            ),
-        ),
-        step(
-            "Set the new server up like any other shard, with its own copies of the reference \
-             tables. Leave out the ATTACH PARTITION statements, which would reject the tenant's \
-             rows unless they hash to that shard.",
-            "",
         ),
     ]
 }

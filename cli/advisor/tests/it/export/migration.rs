@@ -1,0 +1,105 @@
+//! Scripted situations of the online migration, which a rehearsal with random writes does not reach.
+//!
+//! Each test runs a Bash script from `fixtures/online` in the directory of an export.
+
+use super::cases::{Case, fixture, sharded_by_first_column};
+use super::postgres::ENTER_ADDRESSES;
+use super::rehearsal::Rehearsal;
+use crate::search::large_tenant::invoicing;
+use shardlab_advisor::Advisor;
+use shardlab_advisor::model::{Options, Placement, TableDesign, Target};
+
+const HELPERS: &str = include_str!("fixtures/online/common.sh");
+const LAST_LINE: &str = "The script has ended";
+
+fn run(case: &Case, script: &str) {
+    let Some(rehearsal) = Rehearsal::start(Target::Postgres, "true") else { return };
+    for database in ["source", "target", "shard0", "shard1"] {
+        rehearsal.recreate(database);
+    }
+    // Exiting keeps the runbook's own commands from running.
+    let script = format!("{ENTER_ADDRESSES}\n{HELPERS}\n{script}\necho {LAST_LINE}\nexit");
+    let output = rehearsal.run(case, &script, "").unwrap();
+    assert!(output.trim_end().ends_with(LAST_LINE), "{output}");
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn handles_awkward_situations() {
+    run(&fixture(""), include_str!("fixtures/online/situations.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn leaves_data_behind_only_if_told_to() {
+    run(&fixture(""), include_str!("fixtures/online/left-behind.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn runs_no_code_that_a_role_has_planted() {
+    run(&fixture(""), include_str!("fixtures/online/search-path.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn fences_writes_that_bypass_the_coordinator() {
+    run(&fixture(""), include_str!("fixtures/online/direct-writes.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn names_a_row_that_the_source_refuses() {
+    run(&fixture(""), include_str!("fixtures/online/conflicts.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn goes_back_without_a_shard() {
+    run(&fixture(""), include_str!("fixtures/online/lost-shard.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn goes_back_without_the_coordinator() {
+    run(&fixture(""), include_str!("fixtures/online/lost-coordinator.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn cleans_up_without_the_source() {
+    run(&fixture(""), include_str!("fixtures/online/lost-source.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn works_with_scram_passwords() {
+    run(&fixture(""), include_str!("fixtures/online/passwords.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn the_reports_commands_isolate_a_tenant() {
+    const SCHEMA: &str = "create table currencies (code text primary key);
+        create table invoices (tenant_id bigint, id bigint, currency text references currencies,
+            primary key (tenant_id, id));
+        create table invoice_lines (tenant_id bigint not null, invoice_id bigint not null,
+            foreign key (tenant_id, invoice_id) references invoices);";
+    let mut case = sharded_by_first_column(SCHEMA);
+    let currencies = case.design.tables.iter_mut().find(|placed| placed.table == "currencies");
+    *currencies.unwrap() = TableDesign {
+        table: "currencies".into(),
+        placement: Placement::Reference,
+        ..TableDesign::default()
+    };
+    let options = Options { target: Target::Postgres, shards: 8, ..Options::default() };
+    let advice = Advisor::new(invoicing(45), options).unwrap().report().isolation.unwrap();
+    let mut lines = vec![format!("sql source '{SCHEMA}'")];
+    for (step, number) in advice.steps.iter().zip(1..) {
+        // The export has two shards, on which no tenant is large enough for this advice.
+        let command = step.command.replace("MODULUS 8", "MODULUS 2");
+        lines.push(format!("cat > step-{number} <<'END'\n{command}\nEND"));
+    }
+    lines.push(include_str!("fixtures/online/isolation.sh").into());
+    run(&case, &lines.join("\n"));
+}
