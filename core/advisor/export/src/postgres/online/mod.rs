@@ -23,7 +23,7 @@ use crate::migration::{file, psql_file};
 use crate::plan::{Plan, PlannedTable};
 use crate::quote::{join, postgres_literal};
 use alloc::{collections::BTreeSet, format, string::String, vec, vec::Vec};
-use shardlab_advisor_model::{Column, Design, ExportFile, Kind, Placement};
+use shardlab_advisor_model::{Column, Design, ExportFile, Kind, Placement, Table};
 
 /// Pairs the name of each file in `scripts` with its text.
 macro_rules! scripts {
@@ -57,13 +57,13 @@ pub(super) fn files(plan: &Plan, design: &Design, shards: usize) -> Vec<ExportFi
     )];
     let descriptions = parents_first(design).into_iter().flat_map(|position| {
         let table = &plan.tables[position];
-        let source_key = plan.source.tables[position].primary_key();
+        let source = &plan.source.tables[position];
         let lookups = table.lookups.iter().map(move |lookup| Description {
             table: &lookup.table,
             owner: Some(table),
-            source_key,
+            source,
         });
-        [Description { table, owner: None, source_key }].into_iter().chain(lookups)
+        [Description { table, owner: None, source }].into_iter().chain(lookups)
     });
     statements.extend(descriptions.zip(1..).map(|(description, id)| description.insert(id)));
     let purpose = "Describes the tables. migration-common.sql explains the columns.";
@@ -85,8 +85,8 @@ struct Description<'a> {
     table: &'a PlannedTable,
     /// For a lookup table, the table that it indexes.
     owner: Option<&'a PlannedTable>,
-    /// The primary key of the table or its owner, before any repair.
-    source_key: &'a [String],
+    /// The table or its owner, before any repair.
+    source: &'a Table,
 }
 
 impl Description<'_> {
@@ -106,7 +106,7 @@ impl Description<'_> {
             ("placement", postgres_literal(placement.keyword())),
             ("columns", array(table.columns.iter().map(|column| &column.name))),
             ("generated_columns", array(generated.map(|column| &column.name))),
-            ("primary_key", array(self.source_key)),
+            ("primary_key", array(self.source.primary_key())),
             ("shard_key", array(table.shard_key())),
             ("key_types", array(table.columns_named(table.shard_key()).map(hashed_type))),
             ("required_columns", array(self.required_columns())),
@@ -114,9 +114,16 @@ impl Description<'_> {
             ("child_columns", or_null(backfill.map(|relation| array(&relation.columns)))),
             ("parent_columns", or_null(backfill.map(|relation| array(&relation.parent_columns)))),
             ("owner", or_null(self.owner.map(|owner| postgres_literal(&owner.name)))),
+            ("text_columns", array(self.text_columns())),
         ];
         let values = join(fields, ",\n", |(name, value)| format!("    {value} AS {name}"));
         format!("INSERT INTO shardlab.tables SELECT\n{values}")
+    }
+
+    /// The advisor reads a type that it does not know as text, which only the source can reveal.
+    fn text_columns(&self) -> impl Iterator<Item = &String> {
+        let is_text = |column: &&Column| column.sql_type.trim_end_matches("[]") == "text";
+        self.source.columns.iter().filter(is_text).map(|column| &column.name)
     }
 
     /// The columns that are NOT NULL on the target, but may be NULL on the source: a lookup table's

@@ -15,6 +15,12 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     export `LEAVE_BEHIND` with the schemas and tables that are to stay, as in \
     `audit public.spatial_ref_sys pg_largeobject`. These remain writable on the source, and must \
     have no foreign key to or from a table that moves. Each handover repeats the check.\n\n\
+    The export declares a column as text if the advisor does not know its type, such as `citext` \
+    or `geometry`. The checksums would agree, but queries and constraints would behave \
+    differently, so the step refuses such a type. Restore it in `coordinator.sql`, in each \
+    `shard-N.sql` and, for a shard key or a lookup table, in the `key_types` of \
+    `migration-plan.sql`. Then name the type in `REVIEWED_TYPES`, as in `citext geometry`. To \
+    accept text instead, only name it.\n\n\
     From now until the clean-up, the source differs in these ways:\n\n\
     - TRUNCATE and changes to tables and types are refused, because replication would not carry \
     them. For a change that adds no table or partition and leaves the columns alone, first run \

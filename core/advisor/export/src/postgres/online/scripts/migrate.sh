@@ -13,7 +13,7 @@ cd "$(dirname "$0")"
 read -r -d '' -a shards <<< "$SHARDS" || true
 export SOURCE TARGET SHARDS="${shards[*]}" SHARD_PASSWORD="${SHARD_PASSWORD:-}"
 read -r -d '' -a lost <<< "${LOST:-}" || true
-export LOST="${lost[*]:-}" LEAVE_BEHIND="${LEAVE_BEHIND:-}"
+export LOST="${lost[*]:-}" LEAVE_BEHIND="${LEAVE_BEHIND:-}" REVIEWED_TYPES="${REVIEWED_TYPES:-}"
 export PGCLIENTENCODING=UTF8 PGAPPNAME=shardlab_migration
 export PGCONNECT_TIMEOUT="${PGCONNECT_TIMEOUT:-10}"
 export PAUSE_LIMIT_MS="${PAUSE_LIMIT_MS:-1500}" BATCH_PAGES="${BATCH_PAGES:-50}"
@@ -98,7 +98,8 @@ check_version() {
     [ "$version" -ge 150000 ] || fail "row filters need PostgreSQL 15 or later on every server"
 }
 
-# Usage: install URI CHECK. The routines stay only if the statement CHECK succeeds.
+# Usage: install URI CHECK. The routines stay only if the statement CHECK succeeds. It may use
+# the user's lists as variables of psql.
 install() {
     local plan part files=()
     check_version "$1"
@@ -115,6 +116,7 @@ install() {
     exclusive_session "$1" --single-transaction "${files[@]}" \
         -c "CALL shardlab.check_server(${#shards[@]})" -f - -c "CALL shardlab.record('$plan')" \
         <<< "\\getenv leave_behind LEAVE_BEHIND
+            \\getenv reviewed_types REVIEWED_TYPES
             $2"
 }
 
@@ -156,7 +158,7 @@ control() {
 }
 
 step_backfill() {
-    install "$SOURCE" "CALL shardlab.check_source(:'leave_behind')"
+    install "$SOURCE" "CALL shardlab.check_source(:'leave_behind', :'reviewed_types')"
     exclusive_session "$SOURCE" -v pages="$BATCH_PAGES" -v delay="$BATCH_DELAY_MS" -f - <<'EOF_SQL'
 SET shardlab.batch_pages = :'pages'; SET shardlab.batch_delay_ms = :'delay';
 CALL shardlab.prepare_source();

@@ -30,7 +30,9 @@ CREATE TABLE shardlab.tables (
     child_columns text[],
     parent_columns text[],
     -- The table that a lookup table indexes.
-    owner text
+    owner text,
+    -- The columns that the advisor has read as text, or as an array of text.
+    text_columns text[]
 );
 
 -- The parts of the migration that this server has completed.
@@ -54,6 +56,11 @@ CREATE FUNCTION shardlab.list(template text, separator text, names text[], other
 RETURNS text LANGUAGE sql IMMUTABLE AS $$
     SELECT string_agg(format(template, name, other), separator ORDER BY number)
     FROM unnest(names, others) WITH ORDINALITY AS pair (name, other, number)
+$$;
+
+-- The parts of each name in a user's list, such as `audit public."Old Orders"`.
+CREATE FUNCTION shardlab.parse_names(list text) RETURNS TABLE (name text[]) LANGUAGE sql AS $$
+    SELECT parse_ident(entry[1]) FROM regexp_matches(list, '(?:"[^"]*"|[^"\s,])+', 'g') AS entry
 $$;
 
 CREATE FUNCTION shardlab.qualified(t shardlab.tables) RETURNS text LANGUAGE sql IMMUTABLE

@@ -17,12 +17,11 @@ WHERE relkind = 'r' AND relpersistence <> 't'
 UNION
 SELECT 'pg_largeobject'::regclass WHERE EXISTS (SELECT FROM pg_largeobject_metadata);
 
--- Whether a list such as `audit public."Old Orders"` names a table or its schema. The whole of
--- `public` cannot be named, since that would hide a table that is newer than the export.
+-- Whether a list names a table or its schema. The whole of `public` cannot be named, since that
+-- would hide a table that is newer than the export.
 CREATE FUNCTION shardlab.is_listed(relation regclass, list text) RETURNS boolean LANGUAGE sql AS $$
     SELECT EXISTS (SELECT
-        FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace,
-            regexp_matches(list, '(?:"[^"]*"|[^"\s,])+', 'g') AS entry, parse_ident(entry[1]) name
+        FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace, shardlab.parse_names(list)
         WHERE pg_class.oid = relation AND (name = ARRAY[nspname, relname]::text[]
             OR name = ARRAY[nspname]::text[] AND nspname <> 'public'
             OR name = ARRAY[relname]::text[] AND nspname = 'pg_catalog'))
