@@ -61,6 +61,12 @@ fn goes_back_without_a_shard() {
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
+fn keeps_the_writes_of_a_lost_shard_that_returns_in_time() {
+    run(&fixture(""), include_str!("fixtures/online/returning-shard.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
 fn goes_back_without_the_coordinator() {
     run(&fixture(""), include_str!("fixtures/online/lost-coordinator.sh"));
 }

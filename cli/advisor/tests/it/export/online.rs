@@ -122,7 +122,7 @@ fn fails_if_the_sequences_stay_behind() {
 fn the_checksums_find_a_corrupted_row() {
     // One shard's copy of a reference table keeps its number of rows.
     let old = "SET standard_conforming_strings = on;";
-    let new = "UPDATE plans SET price = price + 1;";
+    let new = "SET shardlab.allow_writes = on; UPDATE plans SET price = price + 1;";
     let bug = PlantedBug { file: "shard-1-after-load.sql", old, new };
     assert_fails(&bug, "compare failed: the checksums differ: plans");
 }

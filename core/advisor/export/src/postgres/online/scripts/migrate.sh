@@ -127,12 +127,12 @@ once() {
             -c "CALL shardlab.use_public_schema()" "${@:3}" -c "CALL shardlab.record('$2')"
 }
 
-# Usage: connect_from SERVER [OPTION...]. Opens a session in which that server reaches all others.
-connect_from() {
-    local uri=$TARGET
-    [ "$1" = coordinator ] || uri=$SOURCE
-    is_installed "$uri" || fail "the $1 has not been prepared, or has been cleaned up"
-    session "$uri" -v controller="$1" -f - "${@:2}" <<'EOF_SQL'
+# Calls a procedure on the server that controls the step, once that has connected to all servers.
+control() {
+    local controller=coordinator uri=$TARGET
+    ! is_lost coordinator || controller=source uri=$SOURCE
+    is_installed "$uri" || fail "the $controller has not been prepared, or has been cleaned up"
+    session "$uri" -v controller="$controller" -f - -c "CALL shardlab.$1()" <<'EOF_SQL'
 CREATE EXTENSION IF NOT EXISTS dblink SCHEMA shardlab;
 \getenv source SOURCE
 \getenv target TARGET
@@ -148,13 +148,6 @@ SET shardlab.lost = :'lost'; SET shardlab.leave_behind = :'leave_behind';
 SET shardlab.controller = :'controller';
 CALL shardlab.connect(:'exclusion');
 EOF_SQL
-}
-
-# Calls a procedure that works on all servers.
-control() {
-    local controller=coordinator
-    ! is_lost coordinator || controller=source
-    connect_from "$controller" -c "CALL shardlab.$1()"
 }
 
 step_backfill() {
@@ -214,14 +207,6 @@ step_copy() {
 # REDIRECT names an optional program that points the application at the side that takes writes.
 redirect() { [ -z "${REDIRECT:-}" ] || "$REDIRECT" "$1"; }
 
-step_switch() {
-    # The source must reach all servers if the coordinator is lost, so that is tried in advance.
-    connect_from source
-    control switch
-    redirect target
-    control replicate_back
-}
-
 # A server may be named as lost although it answers, for example if only its slot is lost.
 close_lost_servers() {
     local n
@@ -280,7 +265,7 @@ case "$*" in
     create) step_create ;;
     copy) step_copy ;;
     compare) control compare ;;
-    switch) step_switch ;;
+    switch) control switch; redirect target; control replicate_back ;;
     go-back | "go-back --accept-data-loss") step_go_back "${2:-}" ;;
     clean-up) step_clean_up ;;
     status) status=0; on_survivors show_status; exit $status ;;

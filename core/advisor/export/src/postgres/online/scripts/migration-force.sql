@@ -104,6 +104,7 @@ BEGIN
         CALL shardlab.reverse_streams();
         CALL shardlab.catch_up('reverse');
         RAISE INFO 'Closing the servers that remain';
+        PERFORM shardlab.ask('source', 'CALL shardlab.record(''forced'')');
         PERFORM shardlab.ask(name, 'CALL shardlab.close_gate()')
         FROM shardlab.servers_of('target') name;
         PERFORM shardlab.ask(name, 'CALL shardlab.end_writers()')

@@ -65,6 +65,18 @@ EXCEPTION WHEN sqlclient_unable_to_establish_sqlconnection THEN
         shardlab.connection_problem(current_setting('shardlab.controller'), server, reason));
 END $$;
 
+-- Runs on the source, and fails unless that can connect to a server through dblink.
+CREATE PROCEDURE shardlab.check_reach(server text, uri text) LANGUAGE plpgsql AS $$
+DECLARE
+    reason text;
+BEGIN
+    CREATE EXTENSION IF NOT EXISTS dblink SCHEMA shardlab;
+    PERFORM shardlab.ask(uri, 'SELECT 1');
+EXCEPTION WHEN sqlclient_unable_to_establish_sqlconnection THEN
+    GET STACKED DIAGNOSTICS reason = PG_EXCEPTION_DETAIL;
+    CALL shardlab.fail(shardlab.connection_problem('source', server, reason));
+END $$;
+
 CREATE FUNCTION shardlab.exists_on(server text, relation text) RETURNS boolean LANGUAGE sql
 RETURN shardlab.ask(server, 'SELECT to_regclass(%L)', relation) IS NOT NULL;
 

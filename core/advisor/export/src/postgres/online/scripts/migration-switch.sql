@@ -179,6 +179,9 @@ BEGIN
         CALL shardlab.require('coordinator', 'compare', 'compare');
         PERFORM shardlab.ask('coordinator', 'CALL shardlab.check_user_mappings()');
         RAISE INFO 'Preparing the way back';
+        -- The source runs the way back itself if the coordinator is lost.
+        PERFORM shardlab.ask('source', 'CALL shardlab.check_reach(%L, %L)', name, uri)
+        FROM shardlab.servers;
         PERFORM shardlab.ask('source', 'CALL shardlab.watch_conflicts(%L)',
             current_setting('shardlab.source'));
         -- The slots of an earlier attempt would have much WAL to skip.
@@ -211,12 +214,16 @@ BEGIN
     CALL shardlab.reverse_streams();
 END $$;
 
--- A target that has ever been open hands over even if its gates are closed. An interrupted step may
--- have closed only some of them, or, if it was forced, closed them before the source caught up.
+-- Whether the target may have writes that the source lacks. A handover closes a gate only after the
+-- source has caught up, whereas the forced way back closes the gates first.
+CREATE FUNCTION shardlab.is_target_ahead() RETURNS boolean LANGUAGE sql
+RETURN shardlab.has_done('source', 'forced')
+    OR EXISTS (SELECT FROM shardlab.servers_of('target') name WHERE shardlab.is_open(name));
+
 CREATE PROCEDURE shardlab.go_back() LANGUAGE plpgsql AS $$
 BEGIN
     CALL shardlab.require_copy();
-    IF NOT shardlab.is_open('source') AND shardlab.has_done('coordinator', 'copy is over') THEN
+    IF NOT shardlab.is_open('source') AND shardlab.is_target_ahead() THEN
         CALL shardlab.reverse_streams();
         CALL shardlab.hand_over('target');
     END IF;
