@@ -1,4 +1,4 @@
-//! Scripted situations of the online migration, which a rehearsal with random writes does not reach.
+//! The situations of the online migration that a rehearsal with random writes does not reach.
 //!
 //! Each test runs a Bash script from `fixtures/online` in the directory of an export.
 

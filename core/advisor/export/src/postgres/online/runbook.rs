@@ -50,19 +50,20 @@ const COMPARE: &str = "Writes wait for a moment while every server takes a snaps
     `session_replication_role = replica`, which skips the triggers, and a row whose key cannot be \
     backfilled because it has no parent. After either, the switch needs another comparison.";
 
-const SWITCH: &str = "First create the application's roles, grants, functions and triggers on the \
-    coordinator, and try its queries there. The coordinator and the shards refuse writes until now.\n\n\
-    The step holds back new writes, waits for the open ones and for the shards, and advances the \
-    target's sequences, which skip up to 1,000 values. It then closes the source and opens the \
-    target. If a long transaction or a slow shard would stretch the pause beyond `PAUSE_LIMIT_MS` \
-    (1500), writes continue on the source and the step tries again, up to five times. The pause \
-    ends at most 400 ms after that limit, even if the coordinator hangs. After a failed \
-    attempt, the shards keep their WAL until the next one.\n\n\
+const SWITCH: &str = "First create the application's roles, grants, functions and triggers on \
+    the coordinator, and try its queries there. The coordinator and the shards refuse writes \
+    until now.\n\n\
+    The step holds back new writes, waits for the open ones and for the shards, and advances \
+    the target's sequences, which skip up to 1,000 values. It then closes the source and opens \
+    the target. If a long transaction or a slow shard would stretch the pause beyond \
+    `PAUSE_LIMIT_MS` (1500), writes continue on the source and the step tries again, up to five \
+    times. The pause ends at most 400 ms after that limit, even if the coordinator hangs. After \
+    a failed attempt, the shards keep their WAL until the next one.\n\n\
     The source then refuses every write with SQLSTATE 25006, so a client that has not been \
-    redirected cannot lose one. The application must retry such a write on the target. To redirect \
-    it at once, set `REDIRECT` to a program that reconfigures your connection pooler. It is called \
-    with the argument `target`, or `source` on the way back. Reads are not refused, so a client \
-    that stays behind may read old rows.\n\n\
+    redirected cannot lose one. The application must retry such a write on the target. To \
+    redirect it at once, set `REDIRECT` to a program that reconfigures your connection pooler. \
+    It is called with the argument `target`, or `source` on the way back. Reads are not \
+    refused, so a client that stays behind may read old rows.\n\n\
     If the step is interrupted between closing and opening, neither side takes writes. Run it \
     again at once.";
 
@@ -74,21 +75,21 @@ const GO_BACK: &str = "After the switch, the source follows the target by logica
     clean-up alone abandons the migration.";
 
 const CONFLICTS: &str = "The source still has the unique constraints that the repairs have \
-    widened, so it refuses a value that two shards have accepted. The second shard's changes then \
-    wait in its WAL. Nothing is lost, but there is no way back until they continue, so watch \
-    `bash migrate.sh status` for the word STOPPED. That step and `go-back` name the constraint, \
-    the key and the row that waits. Use the first remedy that applies, and replication continues \
-    within seconds:\n\n\
-    1. Through the coordinator, change or delete the *other* row with that key, which the source \
-    already has. Changing the row that waits does not help, since that change queues behind it.\n\
-    2. If the constraint is not a primary key, drop it on the source under \
-    `SET shardlab.allow_ddl = on`. Create it again once the duplicates are gone.\n\
+    widened, so it refuses a value that two shards have accepted. The second shard's changes \
+    then wait in its WAL. Nothing is lost, but there is no way back until they continue, so \
+    watch `bash migrate.sh status` for the word STOPPED. That step and `go-back` name the \
+    constraint, the key and the row that waits. Use the first remedy that applies, and \
+    replication continues within seconds:\n\n\
+    1. Through the coordinator, change or delete the *other* row with that key, which the \
+    source already has. Changing the row that waits does not help, since that change queues \
+    behind it.\n\
+    2. If the constraint is not a primary key, drop it on the source under `SET \
+    shardlab.allow_ddl = on`. Create it again once the duplicates are gone.\n\
     3. If two shards wait for each other, or the other row's shard is lost, or the target no \
-    longer has the duplicate, delete the other row on the source. Do so under \
-    `SET shardlab.allow_writes = on` and \
-    `SET session_replication_role = replica`, which prevents cascades. Once the source has caught \
-    up, make its rows with that key equal to the target's in the same way. `go-back` then needs a \
-    successful comparison.\n\n\
+    longer has the duplicate, delete the other row on the source. Do so under `SET \
+    shardlab.allow_writes = on` and `SET session_replication_role = replica`, which prevents \
+    cascades. Once the source has caught up, make its rows with that key equal to the target's \
+    in the same way. `go-back` then needs a successful comparison.\n\n\
     Replication checks neither foreign keys nor deferrable unique constraints, so the source \
     accepts a violation of those that the target has let through.";
 

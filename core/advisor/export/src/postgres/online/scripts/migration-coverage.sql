@@ -21,7 +21,8 @@ SELECT 'pg_largeobject'::regclass WHERE EXISTS (SELECT FROM pg_largeobject_metad
 -- would hide a table that is newer than the export.
 CREATE FUNCTION shardlab.is_listed(relation regclass, list text) RETURNS boolean LANGUAGE sql AS $$
     SELECT EXISTS (SELECT
-        FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace, shardlab.parse_names(list)
+        FROM pg_class JOIN pg_namespace ON pg_namespace.oid = relnamespace,
+            shardlab.parse_names(list)
         WHERE pg_class.oid = relation AND (name = ARRAY[nspname, relname]::text[]
             OR name = ARRAY[nspname]::text[] AND nspname <> 'public'
             OR name = ARRAY[relname]::text[] AND nspname = 'pg_catalog'))

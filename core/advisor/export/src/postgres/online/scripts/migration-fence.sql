@@ -131,17 +131,17 @@ END $$;
 -- The reasons why this server forbids a handover; NULL if there are none. The function runs during
 -- the pause, so it reads no table of the application. Under `shardlab.allow_ddl`, a statement such
 -- as DISABLE TRIGGER ALL may have removed a fence.
-CREATE FUNCTION shardlab.fence_problems(is_writable boolean, leave_behind text) RETURNS text
+CREATE FUNCTION shardlab.fence_problems(check_catalog boolean, leave_behind text) RETURNS text
 LANGUAGE sql AS $$
     SELECT string_agg(problem, '; ') FROM (
         SELECT reason || ', so run `migrate.sh compare` again' FROM shardlab.unverified_writes
         UNION
-        SELECT shardlab.coverage_problems(leave_behind) WHERE is_writable
+        SELECT shardlab.coverage_problems(leave_behind) WHERE check_catalog
         UNION
         SELECT format('table %s needs ENABLE ALWAYS TRIGGER shardlab_fence, and then another '
             'comparison', relation)
         FROM shardlab.tables t, shardlab.entrances(t) AS relation
-        WHERE is_writable AND t.owner IS NULL AND NOT EXISTS (SELECT FROM pg_trigger
+        WHERE check_catalog AND t.owner IS NULL AND NOT EXISTS (SELECT FROM pg_trigger
             WHERE tgrelid = relation AND tgname = 'shardlab_fence' AND tgenabled = 'A')
     ) problems (problem)
 $$;

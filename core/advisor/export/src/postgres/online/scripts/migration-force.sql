@@ -38,7 +38,7 @@ BEGIN
             WHERE names IS NOT NULL;
     END IF;
     RETURN QUERY SELECT 'Not checked: ' || problem
-        FROM shardlab.handover_problems('target') problem;
+        FROM shardlab.handover_problems('target', is_paused => false) problem;
 END $$;
 
 CREATE PROCEDURE shardlab.describe_losses() LANGUAGE plpgsql AS $$

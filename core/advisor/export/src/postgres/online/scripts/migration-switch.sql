@@ -8,7 +8,8 @@
 -- waiting writes continue. After it, the application cannot write until the step is run again.
 --
 -- Invariant: while the source's gate is open, all gates of the target are closed, and the source
--- has every acknowledged write. From the first switch until then, the target has them all.
+-- has every acknowledged write. While it is closed, the target has them all, and so does the source
+-- if the target's gates are closed too.
 --
 -- Invariant: the coordinator's gate opens last and closes first, so while it is open, all are.
 --
@@ -128,18 +129,22 @@ BEGIN
     END LOOP;
 END $$;
 
-CREATE FUNCTION shardlab.handover_problems(writable text) RETURNS SETOF text LANGUAGE sql AS $$
+-- The shards' catalogs are checked only before the pause, which would otherwise grow with the
+-- number of shards times the number of tables.
+CREATE FUNCTION shardlab.handover_problems(writable text, is_paused boolean)
+RETURNS SETOF text LANGUAGE sql AS $$
     SELECT format('on %s, %s', name, problems)
     FROM shardlab.servers, shardlab.ask(name, 'SELECT shardlab.fence_problems(%L, %L)',
-        (name IN (SELECT shardlab.servers_of(writable)))::text,
+        (name IN (SELECT shardlab.servers_of(writable)) AND (shard IS NULL OR NOT is_paused))::text,
         current_setting('shardlab.leave_behind')) AS problems
     WHERE problems IS NOT NULL
 $$;
 
 -- Checks that nothing forbids a handover, and advances the other side's sequences.
-CREATE PROCEDURE shardlab.prepare_successor(writable text) LANGUAGE plpgsql AS $$
+CREATE PROCEDURE shardlab.prepare_successor(writable text, is_paused boolean) LANGUAGE plpgsql AS $$
 DECLARE
-    problems text := array_to_string(ARRAY(SELECT shardlab.handover_problems(writable)), '; ');
+    problems text :=
+        array_to_string(ARRAY(SELECT shardlab.handover_problems(writable, is_paused)), '; ');
     giver text := CASE writable WHEN 'source' THEN 'source' ELSE 'coordinator' END;
     taker text := CASE writable WHEN 'source' THEN 'coordinator' ELSE 'source' END;
 BEGIN
@@ -154,9 +159,9 @@ END $$;
 CREATE PROCEDURE shardlab.hand_over(writable text) LANGUAGE plpgsql AS $$
 BEGIN
     -- A trial outside the pause reports any error early, and warms the caches.
-    CALL shardlab.prepare_successor(writable);
+    CALL shardlab.prepare_successor(writable, is_paused => false);
     CALL shardlab.pause_writes(writable);
-    CALL shardlab.prepare_successor(writable);
+    CALL shardlab.prepare_successor(writable, is_paused => true);
     IF writable = 'source' THEN
         CALL shardlab.skip_forwarded_changes();
     ELSE
