@@ -20,6 +20,9 @@ const DATABASES: [&str; 3] = ["target", "shard0", "shard1"];
 const HOSTILE_SESSION: &str = "export PGCLIENTENCODING=SJIS\n\
     export PGOPTIONS=\"$PGOPTIONS -c standard_conforming_strings=off\"";
 
+/// Every database has a large object for an attack to export, which a migration would refuse.
+const LEAVE_LARGE_OBJECT: &str = "export LEAVE_BEHIND=pg_largeobject";
+
 /// A server, and a directory in which both psql and the server could create the marker file.
 struct Victim {
     rehearsal: Rehearsal,
@@ -56,9 +59,11 @@ impl Victim {
 
     /// Without a source, the online migration ends before it has opened the target.
     fn writable_target(&self) -> postgres::Client {
-        let mut client = self.rehearsal.connect("target");
-        client.batch_execute("SET shardlab.allow_writes = on").unwrap();
-        client
+        for database in DATABASES {
+            let sql = format!("ALTER DATABASE {database} SET shardlab.allow_writes = on");
+            self.rehearsal.connect(database).batch_execute(&sql).unwrap();
+        }
+        self.rehearsal.connect("target")
     }
 
     fn follow_runbook(&self, case: &Case, adaptation: &str) {
@@ -66,7 +71,8 @@ impl Victim {
         let after = "test ! -e views.sql || psql -Xq -v ON_ERROR_STOP=1 -d target -f views.sql\n\
                      test ! -e injected";
         // The scripts of the adaptations are not under test, so they keep the default settings.
-        self.rehearsal.run(case, &format!("{adaptation}\n{HOSTILE_SESSION}"), after).unwrap();
+        let before = format!("{adaptation}\n{HOSTILE_SESSION}\n{LEAVE_LARGE_OBJECT}");
+        self.rehearsal.run(case, &before, after).unwrap();
         assert!(!self.is_compromised());
     }
 }
