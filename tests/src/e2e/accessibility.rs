@@ -376,6 +376,9 @@ pub(super) fn advisor_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), 
     audit(ctx)?;
     ctx.window.click("a[href='#advisor/social']")?;
     super::advisor::wait_until_complete(ctx)?;
+    for section in ["statements", "alternatives", "pins"] {
+        super::advisor::unfold(ctx, section)?;
+    }
     ctx.window.click("[data-role='advisor-change']")?;
     audit_both_themes(ctx)
 }

@@ -131,6 +131,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     // A path is a learning path: a suggested sequence of scenarios.
     guidance::searches_gallery_and_follows_path,
     advisor::pins_exports_and_opens_an_example,
+    advisor::follows_the_settings_into_a_running_cluster,
     advisor::rejects_a_wrong_file_and_shares_without_values,
     gallery::trace_hashes_match_native,
     link::opens_at_linked_time,

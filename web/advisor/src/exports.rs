@@ -1,35 +1,50 @@
 //! The section of the page that lists the exported files, each with a preview and a download.
 
 use leptos::prelude::*;
+use shardlab_advisor_model::ExportFile;
 use shardlab_layout::unit;
 use shardlab_ui::export::download_text;
 
+use crate::report::Fold;
 use crate::state::State;
 
 const MAX_PREVIEW_CHARS: f64 = 50_000.0;
+/// The runbook explains all other files, so it is listed first.
+const RUNBOOK: &str = "runbook.md";
+const SCENARIO_FILE: &str = "design.lab";
+
+/// The files of the export, and the playground's scenario if there is one.
+pub(crate) fn files(state: State) -> Vec<ExportFile> {
+    let mut files = state.with_answer(|answer| answer.export.files.clone());
+    if let Some(Ok(scenario)) = state.scenario.get() {
+        files.push(ExportFile { name: SCENARIO_FILE.into(), text: scenario.text });
+    }
+    files.sort_by_key(|file| file.name != RUNBOOK);
+    files
+}
 
 pub(crate) fn section(state: State) -> AnyView {
-    let names = move || -> Vec<String> {
-        state.with_answer(|answer| {
-            answer.export.files.iter().map(|file| file.name.clone()).collect()
-        })
-    };
+    let files = Memo::new(move |_| files(state));
+    let names = move || Vec::from_iter(files.read().iter().map(|file| file.name.clone()));
+    let note = Signal::derive(move || {
+        let target = state.with_answer(|answer| answer.options.target.name());
+        format!("{} for {target}", unit::quantity(files.read().len() as u64, "files"))
+    });
     view! {
-        <section class="advisor-section" data-role="advisor-export">
-            <h2 id="advisor-export" tabindex="-1">"Export for "
-                {move || state.with_answer(|answer| answer.options.target.name())}</h2>
-            <p>{move || state.with_answer(|answer| answer.export.validation.clone())}</p>
+        <Fold id="export" title="Migrate with the exported files" note>
+            <p>"Start with the runbook. "
+                {move || state.with_answer(|answer| answer.export.validation.replace('`', ""))}</p>
             <ul class="advisor-exports">
-                <For each=names key=String::clone children=move |name| row(state, name) />
+                <For each=names key=String::clone children=move |name| row(state, files, name) />
             </ul>
             <p>"To fail a CI job when too many queries scatter under this design:"</p>
             <pre>"shardlab advise FILE... --design design.json --max-scatter 5%"</pre>
-        </section>
+        </Fold>
     }
     .into_any()
 }
 
-fn row(state: State, name: String) -> AnyView {
+fn row(state: State, files: Memo<Vec<ExportFile>>, name: String) -> AnyView {
     // The page already shows the report, and its markup would make a poor preview.
     let is_report = name.ends_with(".html");
     let [preview_label, download_label, region_label] =
@@ -37,10 +52,9 @@ fn row(state: State, name: String) -> AnyView {
     let name = StoredValue::new(name);
     // A row outlives the answer from which it was made, so it looks its file up by name.
     let text = Memo::new(move |_| {
-        state.with_answer(|answer| {
-            let file = answer.export.files.iter().find(|file| file.name == name.get_value());
-            file.map(|file| file.text.clone()).unwrap_or_default()
-        })
+        let files = files.read();
+        let file = files.iter().find(|file| file.name == name.get_value());
+        file.map(|file| file.text.clone()).unwrap_or_default()
     });
     let is_open = RwSignal::new(false);
     let download =
@@ -53,7 +67,7 @@ fn row(state: State, name: String) -> AnyView {
                 hidden=is_report
                 aria-label=preview_label aria-expanded=move || is_open.get().to_string()
                 on:click=move |_| is_open.update(|open| *open = !*open)>"Preview"</button>
-            <button type="button" class="button small" aria-label=download_label
+            <button type="button" class="button small plain" aria-label=download_label
                 disabled=move || state.is_stale()
                 on:click=move |_| download()>"Download"</button>
             <pre tabindex="0" role="region" aria-label=region_label hidden=move || !is_open.get()>

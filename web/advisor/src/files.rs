@@ -9,6 +9,7 @@ use wasm_bindgen::JsValue;
 use web_sys::{Event, File, FileList, HtmlInputElement};
 
 use crate::examples;
+use crate::report::Fold;
 use crate::state::State;
 
 /// Adds the files of a drop or of the file picker.
@@ -26,7 +27,7 @@ pub(crate) fn create(name: &str, contents: &JsValue) -> Option<File> {
 pub(crate) fn panel(state: State) -> AnyView {
     let needs_input = Memo::new(move |_| !state.has_answer());
     view! {
-        <details class="advisor-input" prop:open=move || needs_input.get()>
+        <details class="advisor-input advice-more" prop:open=move || needs_input.get()>
             <summary hidden=move || needs_input.get()>
                 "Add or change files "<span class="muted">{move || describe(state)}</span>
             </summary>
@@ -134,7 +135,7 @@ fn row(state: State, name: String) -> AnyView {
 
 fn commands() -> AnyView {
     let copied = RwSignal::new(None);
-    let rows = COMMANDS.iter().map(|&InputCommand { title, command }| {
+    let rows = COMMANDS.iter().map(move |&InputCommand { title, command }| {
         let verb = move || if copied.get() == Some(command) { "Copied" } else { "Copy" };
         let on_done = move |is_copied: bool| copied.set(is_copied.then_some(command));
         view! {
@@ -149,12 +150,14 @@ fn commands() -> AnyView {
         }
     });
     view! {
-        <section class="advisor-section">
-            <h2>"How to get the files"</h2>
-            <p>"Replace mydb with the name of your database. Formats are recognised by content. \
-                Any file may be gzipped."</p>
-            <ul class="advisor-commands">{rows.collect_view()}</ul>
-        </section>
+        <div class="advice advice-folds">
+            <Fold id="commands" title="How to get the files"
+                note="Commands for PostgreSQL and MySQL">
+                <p>"Replace mydb with the name of your database. Formats are recognised by content. \
+                    Any file may be gzipped."</p>
+                <ul class="advisor-commands">{rows.collect_view()}</ul>
+            </Fold>
+        </div>
     }
     .into_any()
 }

@@ -5,18 +5,22 @@
 //! report with its export. It is *stale* while it belongs to other options than the current ones.
 //! `shardlab_advisor_model` defines the terms of a design, such as *pin* and *backfill*.
 
+mod actions;
+mod archive;
 mod examples;
 mod exports;
 mod files;
 mod pin_editor;
 mod pins;
 pub mod protocol;
+mod report;
+mod settings;
 mod share;
 mod state;
 mod status;
-mod toolbar;
 
 use leptos::prelude::*;
+use shardlab_advisor_model::ReportPart;
 use shardlab_app::pages::site_header::SiteHeader;
 use shardlab_ui::url::{ADVISOR_ROUTE, UrlState};
 use web_sys::DragEvent;
@@ -44,12 +48,11 @@ pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
             <main class="advisor" class:answered=has_answer class:stale=move || state.is_stale()>
                 <h1>"How should you shard your database?"</h1>
                 <p class="advisor-intro" hidden=has_answer>
-                    "Bring a schema and a query log. Get a design, tested on a simulated cluster, \
-                     and the files to set it up."
+                    "Bring a schema and a query log. Learn whether to shard and by what, which \
+                     statements must change, and how to migrate."
                 </p>
                 {files::panel(state)}
-                <Show when=move || state.parsed.read().is_some()>{toolbar::toolbar(state)}</Show>
-                <Show when=has_answer>{answer(state)}</Show>
+                <Show when=move || state.parsed.read().is_some()>{layout(state)}</Show>
                 {status::bar(state)}
             </main>
         </div>
@@ -57,13 +60,30 @@ pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
     .into_any()
 }
 
-fn answer(state: State) -> AnyView {
-    let html = move || state.with_answer(|answer| answer.html.clone());
+/// The answer, with the settings beside it. The settings are there even without an answer, because
+/// one of them may be the reason for its absence.
+fn layout(state: State) -> AnyView {
+    let has_answer = move || state.has_answer();
     view! {
-        <div data-role="advisor-result" inner_html=html></div>
-        {pins::section(state)}
-        {exports::section(state)}
-        {share::section(state)}
+        <div class="advisor-layout">
+            <Show when=has_answer>{report::overview(state)}</Show>
+            <div class="advisor-rail">
+                <Show when=has_answer>{actions::card(state)}</Show>
+                {settings::card(state)}
+            </div>
+            <Show when=has_answer>{folded_parts(state)}</Show>
+        </div>
+    }
+    .into_any()
+}
+
+fn folded_parts(state: State) -> AnyView {
+    let own_steps = (pins::section(state), exports::section(state), share::section(state));
+    view! {
+        <div class="advice">
+            {report::part(state, ReportPart::NextSteps, own_steps.into_any())}
+            {report::part(state, ReportPart::Background, ().into_any())}
+        </div>
     }
     .into_any()
 }

@@ -79,9 +79,14 @@ impl PinEditor {
                 ..Pin::default()
             });
         };
+        let is_unavailable = Signal::derive(move || {
+            let pin = Pin { placement: Some(placement), ..Pin::default() };
+            !self.state.options.read().target.can_follow(&pin)
+        });
         let role = format!("advisor-{}", placement.keyword());
         view! {
-            <Button label=label class="small" data_role=role pressed=is_current on_press=on_press />
+            <Button label=label class="small" data_role=role pressed=is_current
+                disabled=is_unavailable on_press=on_press />
         }
         .into_any()
     }

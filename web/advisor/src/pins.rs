@@ -7,6 +7,7 @@ use shardlab_layout::unit;
 use shardlab_ui::widgets::button::Button;
 
 use crate::pin_editor::PinEditor;
+use crate::report::Fold;
 use crate::state::State;
 
 /// The number of rows at first. Each press of "Show more tables" doubles it.
@@ -25,9 +26,12 @@ pub(crate) fn section(state: State) -> AnyView {
         });
         format!("Showing {} of {total}.{}", visible().len(), routed.unwrap_or_default())
     };
+    let note = Signal::derive(move || match state.options.read().pins.len() {
+        0 => "Overrule a table’s placement or key".to_owned(),
+        count => format!("{} pinned", unit::quantity(count as u64, "tables")),
+    });
     view! {
-        <section class="advisor-section">
-            <h2 id="advisor-pins" tabindex="-1">"Pin your own choices"</h2>
+        <Fold id="pins" title="Pin your own choices" note>
             <p>"Fix a table’s placement, key or global indexes. The advisor searches again \
                 for the rest."</p>
             <div class="advisor-form">
@@ -52,7 +56,7 @@ pub(crate) fn section(state: State) -> AnyView {
                 <Button label="Show more tables" class="small"
                     on_press=move |()| *limit.write() *= 2 />
             </Show>
-        </section>
+        </Fold>
     }
     .into_any()
 }

@@ -4,7 +4,7 @@
 //! results improve. A [`ShareJob`] has a single response.
 
 use serde::{Deserialize, Serialize};
-use shardlab_advisor_model::{Export, KeyCandidate, Options, Source, TableDesign};
+use shardlab_advisor_model::{Export, HtmlSection, KeyCandidate, Options, Source, TableDesign};
 use shardlab_worker::{Bytes, Encoded, Job, Request};
 
 /// A handle to a file. Sending one does not copy the contents.
@@ -46,12 +46,21 @@ pub enum AdviseResponse {
         sources: Vec<Source>,
         options: Options,
     },
-    /// Sent after the ranking and again after each finalist.
+    /// Sent after the ranking and again after the simulations.
     Answer(Box<Answer>),
-    /// The encoded scenario of the recommended design, or the reason why there is none.
-    Scenario(Result<String, String>),
+    /// The scenario of the recommended design, or the reason why there is none. The user need not
+    /// wait for anything that follows.
+    Scenario(Result<Scenario, String>),
     Failed(Failure),
     Done,
+}
+
+/// A design as a scenario for the playground.
+#[derive(Clone, Serialize, Deserialize)]
+pub struct Scenario {
+    pub text: String,
+    /// The text, encoded for a URL.
+    pub link: String,
 }
 
 /// The step that a job is working on.
@@ -81,8 +90,9 @@ impl From<String> for Failure {
 pub struct Answer {
     /// The options for which this answer was computed.
     pub options: Options,
-    /// From `export::report::body`, which escapes all input.
-    pub html: String,
+    /// The number of shards in the design, even if `options` leaves it open.
+    pub shards: usize,
+    pub sections: Vec<HtmlSection>,
     /// The cost model's estimate for the recommended design.
     pub single_shard_share: Option<f64>,
     pub tables: Vec<TableChoices>,
@@ -96,6 +106,16 @@ pub struct TableChoices {
     /// The columns that the user may choose for a global index.
     pub columns: Vec<String>,
     pub keys: Vec<KeyCandidate>,
+}
+
+impl TableChoices {
+    /// Compares two designs of a table. The name of its group may change with other tables alone.
+    pub(crate) fn is_placed_like(&self, other: &Self) -> bool {
+        let (this, other) = (&self.design, &other.design);
+        this.placement == other.placement
+            && this.key == other.key
+            && this.global_indexes == other.global_indexes
+    }
 }
 
 /// Encodes a parsed input and its options as a link.

@@ -9,6 +9,7 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_worker::Worker;
 
 use crate::protocol::{ShareJob, ShareLink};
+use crate::report::Fold;
 use crate::state::State;
 
 pub(crate) fn section(state: State) -> AnyView {
@@ -44,8 +45,7 @@ pub(crate) fn section(state: State) -> AnyView {
         None => worker.is_running().then_some("Creating the link …").into_any(),
     };
     view! {
-        <section class="advisor-section">
-            <h2 id="advisor-share" tabindex="-1">"Share"</h2>
+        <Fold id="share" title="Share this answer" note="As a link that needs no server">
             <p>"The link itself contains the schema, the query templates, statistics and your \
                 choices. Rows and literal values are left out unless you include them, so the \
                 recipient’s figures can differ."</p>
@@ -56,7 +56,7 @@ pub(crate) fn section(state: State) -> AnyView {
             </label>
             <div><Button label="Create link" data_role="advisor-share" on_press=create /></div>
             <div role="status">{result}</div>
-        </section>
+        </Fold>
     }
     .into_any()
 }

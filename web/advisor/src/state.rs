@@ -11,7 +11,9 @@ use shardlab_worker::{Bytes, Worker};
 use web_sys::File;
 
 use crate::examples;
-use crate::protocol::{AdviseJob, AdviseResponse, Answer, Failure, FileHandle, Origin, Progress};
+use crate::protocol::{
+    AdviseJob, AdviseResponse, Answer, Failure, FileHandle, Origin, Progress, Scenario,
+};
 
 thread_local! {
     /// Has its own reactive owner, so that the answer survives a visit to the playground.
@@ -33,11 +35,13 @@ pub(crate) struct State {
     pub(crate) parsed: RwSignal<Option<Bytes>, LocalStorage>,
     pub(crate) options: RwSignal<Options>,
     pub(crate) answer: RwSignal<Option<Answer>>,
-    /// The recommended design as an encoded scenario for the playground, or the reason why there is
-    /// none. `None` until the worker has sent either.
-    pub(crate) scenario: RwSignal<Option<Result<String, String>>>,
+    /// The recommended design as a scenario for the playground, or the reason why there is none.
+    /// `None` until the worker has sent either.
+    pub(crate) scenario: RwSignal<Option<Result<Scenario, String>>>,
+    /// The number of tables whose design changed with the latest options; `None` for a first answer.
+    pub(crate) changed_tables: RwSignal<Option<usize>>,
     pub(crate) failure: RwSignal<Option<Failure>>,
-    /// Remains set if the job stops before its end.
+    /// Set while the user has something to wait for, and also if the job stops during that time.
     pub(crate) progress: RwSignal<Option<Progress>>,
     pub(crate) worker: Worker,
 }
@@ -137,6 +141,11 @@ impl State {
         self.with_answer(|answer| answer.options != *self.options.read())
     }
 
+    /// Whether the exported files and the scenario are complete, and follow the current options.
+    pub(crate) fn is_export_ready(self) -> bool {
+        self.scenario.read().is_some() && !self.is_stale()
+    }
+
     /// Reads the answer, or returns a default if there is none yet.
     pub(crate) fn with_answer<T: Default>(self, read: impl FnOnce(&Answer) -> T) -> T {
         self.answer.read().as_ref().map(read).unwrap_or_default()
@@ -164,16 +173,27 @@ impl State {
                 self.options.set(options);
             }
             AdviseResponse::Answer(answer) => {
-                // The scenario belongs to the answer that is being replaced.
                 if untrack(|| self.is_stale()) {
+                    // The scenario belongs to the answer that is being replaced.
                     self.scenario.set(None);
+                    self.changed_tables.set(Some(untrack(|| self.count_changed_tables(&answer))));
                 }
                 self.answer.set(Some(*answer));
             }
-            AdviseResponse::Scenario(scenario) => self.scenario.set(Some(scenario)),
+            AdviseResponse::Scenario(scenario) => {
+                self.scenario.set(Some(scenario));
+                self.progress.set(None);
+            }
             AdviseResponse::Failed(failure) => self.fail(failure),
             AdviseResponse::Done => self.finish(),
         }
+    }
+
+    fn count_changed_tables(self, next: &Answer) -> usize {
+        self.with_answer(|previous| {
+            let pairs = previous.tables.iter().zip(&next.tables);
+            pairs.filter(|(before, after)| !before.is_placed_like(after)).count()
+        })
     }
 
     fn fail(self, failure: Failure) {
@@ -198,6 +218,7 @@ impl State {
         self.parsed.set(None);
         self.answer.set(None);
         self.scenario.set(None);
+        self.changed_tables.set(None);
         self.failure.set(None);
     }
 

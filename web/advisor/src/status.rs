@@ -45,7 +45,7 @@ fn status(state: State) -> String {
     match state.progress.get() {
         Some(progress) if state.worker.is_running() => progress.label,
         _ if state.is_stale() => "The answer shown is for the previous choices.".into(),
-        Some(_) if state.has_answer() => "Stopped. Some designs have only estimates.".into(),
+        Some(_) if state.has_answer() => "Stopped before the export was complete.".into(),
         Some(_) => "Stopped.".into(),
         None if state.has_answer() => "The answer is complete.".into(),
         None => String::new(),

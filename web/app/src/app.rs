@@ -236,7 +236,8 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     };
     view! {
         <Show when=move || ready.get() fallback=placeholder>
-            <Lab player=player initial_notice=notice.clone() embed=is_embedded />
+            <Lab player=player initial_notice=notice.clone() embed=is_embedded
+                closes_script=initial.builder />
         </Show>
     }
 }

@@ -13,7 +13,7 @@ pub use trace::download_trace;
 
 use leptos::prelude::*;
 use wasm_bindgen::prelude::Closure;
-use wasm_bindgen::{JsCast, JsValue};
+use wasm_bindgen::JsCast;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{
     Blob, BlobPropertyBag, Element, HtmlAnchorElement, HtmlCanvasElement, HtmlImageElement, Url,
@@ -44,7 +44,12 @@ const INLINED_STYLES: [&str; 18] = [
 
 /// Makes the browser save `content` as a file called `name`.
 pub fn download_text(name: &str, mime_type: &str, content: &str) {
-    let parts = js_sys::Array::of1(&JsValue::from_str(content));
+    download_bytes(name, mime_type, content.as_bytes());
+}
+
+/// Like [`download_text`], for a binary file.
+pub fn download_bytes(name: &str, mime_type: &str, content: &[u8]) {
+    let parts = js_sys::Array::of1(&js_sys::Uint8Array::from(content));
     if let Some(url) = blob_url(&parts, mime_type) {
         download_url(name, &url);
     }
@@ -53,7 +58,7 @@ pub fn download_text(name: &str, mime_type: &str, content: &str) {
 fn blob_url(parts: &js_sys::Array, mime_type: &str) -> Option<String> {
     let options = BlobPropertyBag::new();
     options.set_type(mime_type);
-    let blob = Blob::new_with_str_sequence_and_options(parts, &options).ok()?;
+    let blob = Blob::new_with_u8_array_sequence_and_options(parts, &options).ok()?;
     Url::create_object_url_with_blob(&blob).ok()
 }
 

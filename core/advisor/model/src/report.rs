@@ -49,6 +49,9 @@ pub struct Verdict {
     /// `None` if the input cannot tell.
     pub should_shard: Option<bool>,
     pub headline: String,
+    /// The deciding figure, and any caveat that the user must not miss.
+    pub summary: String,
+    /// All figures and assumptions, including those of the summary.
     pub explanation: String,
 }
 
@@ -224,6 +227,41 @@ pub struct Coverage {
     pub not_understood: Vec<QueryAdvice>,
     /// Questions that the input cannot answer, each with the file that would.
     pub blind_spots: Vec<String>,
+}
+
+/// The parts of a rendered report, in reading order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum ReportPart {
+    /// The verdict, the design and its routes, which are always shown.
+    #[default]
+    Overview,
+    /// The work that the design asks of the user.
+    NextSteps,
+    /// The reasons, the alternatives and the limits of the input.
+    Background,
+}
+
+impl ReportPart {
+    /// The heading above the part's sections.
+    #[must_use]
+    pub fn title(self) -> &'static str {
+        match self {
+            Self::Overview => "The recommendation",
+            Self::NextSteps => "What to do next",
+            Self::Background => "Behind the answer",
+        }
+    }
+}
+
+/// A section of a report, rendered for a web page.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HtmlSection {
+    /// A fixed word such as `statements`, which identifies the section in every report.
+    pub id: String,
+    pub part: ReportPart,
+    /// The title and a short note as HTML. Here and in `body`, all input is escaped.
+    pub heading: String,
+    pub body: String,
 }
 
 /// The files that create a design on a target and migrate the data to it.

@@ -54,7 +54,35 @@ pub(super) fn verdict(advisor: &Advisor) -> Verdict {
         sentences.push("Shard only if the data or the writes outgrow the largest server.".into());
     }
     sentences.extend(missing_input(&load).map(String::from));
-    Verdict { should_shard, headline, explanation: sentences.join(" ") }
+    let summary = summary(advisor, &load, plan.as_ref(), should_shard);
+    Verdict { should_shard, headline, summary, explanation: sentences.join(" ") }
+}
+
+/// The line below the headline. It warns if the design would not bear the load.
+fn summary(
+    advisor: &Advisor,
+    load: &Load,
+    plan: Option<&Plan>,
+    should_shard: Option<bool>,
+) -> String {
+    let mut sentences: Vec<String> = Vec::new();
+    if load.is_partly_known() {
+        let horizon = months(load.assumptions.horizon_months);
+        sentences.extend(
+            plan.map(|plan| {
+                format!("In {horizon}, one server would be {}.", one_server_load(plan))
+            }),
+        );
+        let shards = advisor.options.shards;
+        if load.required_shards().is_none_or(|required| shards < required) {
+            sentences.extend(shard_count(load, shards));
+        }
+        sentences.extend(overfull_first_shard(advisor).filter(|_| should_shard == Some(true)));
+    }
+    if should_shard.is_none() {
+        sentences.extend(missing_input(load).map(String::from));
+    }
+    sentences.join(" ")
 }
 
 /// `plan` is `None` if the load exceeds the planner's ranges, and so certainly needs shards.
@@ -94,15 +122,14 @@ fn reason_to_shard(load: &Load) -> String {
 
 /// The verdict on a load that needs shards only if its untimed calls are slow.
 fn depends_on_untimed_calls(load: &Load, tables: &[Table]) -> Verdict {
-    let mut sentences = Vec::from([
-        observations(load, tables),
+    let summary = String::from(
         "The traffic needs shards if the untimed calls are as slow as the timed ones, but not if \
-         they are ordinary. Add execution times for all statements to find out."
-            .into(),
-    ]);
+         they are ordinary. Add execution times for all statements to find out.",
+    );
+    let mut sentences = Vec::from([observations(load, tables), summary.clone()]);
     sentences.extend(missing_input(load).map(String::from));
     let headline = "Whether to shard depends on the calls that have no execution time".into();
-    Verdict { should_shard: None, headline, explanation: sentences.join(" ") }
+    Verdict { should_shard: None, headline, summary, explanation: sentences.join(" ") }
 }
 
 fn months(count: f64) -> String {
@@ -151,11 +178,17 @@ fn utilization(plan: &Plan) -> String {
     let is_overloaded = one_server.utilization() * 100.0 > default_input("target");
     let can_scale_up = is_overloaded && plan.remedy != Remedy::Shards;
     format!(
-        "One server would then be at {} of its capacity, limited by {}.{}",
-        percent(one_server.utilization()),
-        one_server.bottleneck().name(),
+        "One server would then be {}.{}",
+        one_server_load(plan),
         if can_scale_up { " A larger server or read replicas would be enough." } else { "" }
     )
+}
+
+/// A phrase such as "at 80.0 % of its capacity, limited by storage".
+fn one_server_load(plan: &Plan) -> String {
+    let one_server = plan.alternatives[0].sizing;
+    let (used, limit) = (percent(one_server.utilization()), one_server.bottleneck().name());
+    format!("at {used} of its capacity, limited by {limit}")
 }
 
 /// A sentence on how long the database can do without shards, if it still can.

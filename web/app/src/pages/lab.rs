@@ -52,8 +52,10 @@ pub fn Lab(
     initial_notice: Option<Notice>,
     /// Shows only the stage and the playback controls.
     embed: bool,
+    /// Starts with the script closed, even if the user has left it open on another scenario.
+    closes_script: bool,
 ) -> impl IntoView {
-    let page = PageState::new(player, initial_notice);
+    let page = PageState::new(player, initial_notice, closes_script);
     page.listen_for_shortcuts();
     page.show_inspector_tab_on_selection();
     page.show_requested_code();

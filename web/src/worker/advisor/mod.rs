@@ -1,9 +1,9 @@
 //! Runs the advisor, which recommends how to shard the user's tables, inside the web worker.
 //!
-//! The job first loads its input and ranks the possible designs by estimate. It then simulates the
-//! best few, the *finalists*, one at a time. A complete answer is sent after the ranking and again
-//! after each simulation, so the page has something to show early and refines it as results arrive.
-//! The page cancels a job by terminating the worker.
+//! The job loads its input, ranks the possible designs, and sends the answer and then the
+//! playground's scenario. That is all that the user waits for. Afterward it places sample rows for
+//! the best few designs, the *finalists*, and sends the answer again with one more row in their
+//! comparison. The page cancels a job by terminating the worker.
 
 mod read;
 pub(super) mod share;
@@ -16,7 +16,7 @@ use shardlab_advisor::export::{export, report};
 use shardlab_advisor::model::{ExportFile, Input, Options, Report, Schema};
 use shardlab_advisor::{Advisor, simulate};
 use shardlab_advisor_page::protocol::{
-    AdviseJob, AdviseResponse, Answer, Failure, Origin, Progress, TableChoices,
+    AdviseJob, AdviseResponse, Answer, Failure, Origin, Progress, Scenario, TableChoices,
 };
 use shardlab_worker::Bytes;
 
@@ -39,22 +39,17 @@ async fn advise(job: AdviseJob) -> Result<(), Failure> {
     let Problem { input, options } = load(job).await?;
     send_progress("Ranking designs".into(), 0.0);
     let mut advisor = Advisor::new(input, options.clone())?;
-    let finalists = advisor.ranking.candidates.len();
-    // There is one more answer than there are simulations, since the first precedes them all.
-    for simulated in 0..=finalists {
-        let report = advisor.report();
-        send(AdviseResponse::Answer(Box::new(answer(&advisor, &report, &options))));
-        if simulated == 0 {
-            let scenario = simulate::scenario(&advisor, &report.candidates[0].design);
-            send(AdviseResponse::Scenario(scenario.map(|text| encode_link(&text))));
-        }
-        if simulated < finalists {
-            let label = format!("Simulating design {} of {finalists}", simulated + 1);
-            send_progress(label, simulated as f64 / finalists as f64);
-            yield_now().await;
-            advisor.simulate_next();
-        }
+    let report = advisor.report();
+    send(AdviseResponse::Answer(Box::new(answer(&advisor, &report, &options))));
+    send_progress("Preparing the playground and the download".into(), 0.5);
+    let scenario = simulate::scenario(&advisor, &report.candidates[0].design);
+    send(AdviseResponse::Scenario(
+        scenario.map(|text| Scenario { link: encode_link(&text), text }),
+    ));
+    while advisor.simulate_next() {
+        yield_now().await;
     }
+    send(AdviseResponse::Answer(Box::new(answer(&advisor, &advisor.report(), &options))));
     Ok(())
 }
 
@@ -94,7 +89,8 @@ fn answer(advisor: &Advisor, report: &Report, requested: &Options) -> Answer {
     ]);
     Answer {
         options: requested.clone(),
-        html: report::body(report),
+        shards: advisor.options.shards,
+        sections: report::html_sections(report),
         single_shard_share: best.estimated.single_shard_share,
         tables: table_choices(&advisor.input.schema, report),
         export,

@@ -4,13 +4,14 @@
 //! A large schema has hundreds of reasons, most of them alike. Tables with the same reason are
 //! therefore listed together, and guesses come first because the user has to check them.
 
+use super::sections::findings;
 use super::{Block, Finding, Section};
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use core::cmp::Reverse;
-use shardlab_advisor_model::{Basis, Reason, Report};
+use shardlab_advisor_model::{Basis, Reason, Report, ReportPart};
 use shardlab_base::number::pluralize;
 
 /// Further tables with the same reason are only counted.
@@ -36,14 +37,6 @@ pub(super) fn tally(reasons: &[Reason]) -> String {
     if pinned > 0 { format!("{tally} {pins}") } else { tally }
 }
 
-/// The tables that the diagram marks as guesses. If nothing is supported, `tally` says so once
-/// instead.
-pub(super) fn marked_guesses(reasons: &[Reason]) -> impl Iterator<Item = &str> {
-    let has_evidence = reasons.iter().any(|reason| reason.basis == Basis::Evidence);
-    let guesses = reasons.iter().filter(move |reason| has_evidence && reason.basis == Basis::Guess);
-    guesses.map(|reason| reason.table.as_str())
-}
-
 /// The reasons for the choices that the user has not pinned; `None` if there are none.
 pub(super) fn reasons(reasons: &[Reason]) -> Option<Section> {
     let mut tables: BTreeMap<(Basis, &str), Vec<&str>> = BTreeMap::new();
@@ -65,7 +58,11 @@ pub(super) fn reasons(reasons: &[Reason]) -> Option<Section> {
     };
     let lists = [list(Basis::Guess, "Guess"), list(Basis::Evidence, "Evidence")];
     let blocks: Vec<Block> = lists.into_iter().flatten().collect();
-    (!blocks.is_empty()).then(|| Section { title: "The reason for each choice".into(), blocks })
+    let title = "The reason for each choice".into();
+    let guesses = reasons.iter().filter(|reason| reason.basis == Basis::Guess).count();
+    let note = format!("{}, {}", pluralize(reasons.len(), "table"), pluralize(guesses, "guess"));
+    (!blocks.is_empty())
+        .then(|| Section::new("reasons", ReportPart::Background, title, blocks).with_note(note))
 }
 
 fn name_tables(tables: &[&str]) -> String {
@@ -77,12 +74,15 @@ fn name_tables(tables: &[&str]) -> String {
     }
 }
 
-pub(super) fn questions(report: &Report) -> impl Iterator<Item = Finding> {
-    report.questions.iter().map(|question| Finding {
+pub(super) fn questions(report: &Report) -> Option<Section> {
+    let questions = report.questions.iter().map(|question| Finding {
         title: question.question.clone(),
         explanation: question.consequence.clone(),
         ..Finding::default()
-    })
+    });
+    let title = |count| format!("Answer {}", pluralize(count, "question"));
+    let section = findings("questions", ReportPart::NextSteps, title, questions)?;
+    Some(section.with_note("An answer could change the design".into()))
 }
 
 /// The offer to isolate a tenant, which may belong to an alternative and not to the recommendation.
@@ -93,12 +93,12 @@ pub(super) fn isolation(report: &Report) -> Option<Section> {
         sql: step.command.clone(),
         ..Finding::default()
     });
-    let title = if report.candidates.first()?.name == advice.design {
-        "Give the largest tenant its own server".into()
+    let (title, note) = if report.candidates.first()?.name == advice.design {
+        ("Give the largest tenant its own server", "The export does not include this move".into())
     } else {
-        format!("An alternative: {}", advice.design)
+        ("Consider a server for the largest tenant", format!("An alternative: {}", advice.design))
     };
     let blocks =
         vec![Block::Paragraph(advice.explanation.clone()), Block::Findings(steps.collect())];
-    Some(Section { title, blocks })
+    Some(Section::new("isolation", ReportPart::NextSteps, title.into(), blocks).with_note(note))
 }

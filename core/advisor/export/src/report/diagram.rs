@@ -1,28 +1,47 @@
 //! Arranges a design as trees of tables, for the diagram in the report.
 //!
-//! Tables are divided by co-location group, and the reference and the unsharded tables each form a
-//! further group. Relations form a graph, so each table is drawn under just one parent: the source
-//! of its backfilled key, or else the parent in its group that has the most parents itself. For
-//! example, if `order_items` refers to `orders` and to `customers`, and `orders` refers to
-//! `customers`, the items appear under `orders`.
+//! Each co-location group of several tables gets a box. So do the reference tables, the unsharded
+//! tables, and all the sharded tables that share their key with no other. Relations form a graph,
+//! so each table is drawn under just one parent: the source of its backfilled key, or else the
+//! parent in its group that has the most parents itself. For example, if `order_items` refers to
+//! `orders` and to `customers`, and `orders` refers to `customers`, the items appear under `orders`.
+//!
+//! Invariant: a box claims that rows share a shard only if the target co-locates tables.
 
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
-use shardlab_advisor_model::{Design, Placement, Relation, TableDesign};
+use shardlab_advisor_model::{Basis, Design, Placement, Reason, Report, TableDesign, Target};
 
 /// Deeper tables start a new tree, which keeps the diagram narrow.
 const MAX_DEPTH: usize = 4;
 
-/// One box of the diagram: a co-location group, the reference tables or the unsharded tables.
+/// The way in which the tables of a box are placed. Boxes are drawn in this order.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum GroupKind {
+    /// The tables have the same key, and rows with equal keys share a shard.
+    Colocated,
+    /// The tables have the same key, but the target places each of them on its own.
+    SameKey,
+    /// Each table has a key that no other shares.
+    OwnKeys,
+    Reference,
+    Unsharded,
+}
+
+/// One box of the diagram.
 pub(super) struct Group {
+    pub kind: GroupKind,
     pub title: String,
-    /// `Sharded` also covers backfilled tables.
-    pub placement: Placement,
+    /// A sentence that says where the rows are.
+    pub caption: String,
     /// The number of tables in the group, at all depths.
     pub size: usize,
+    /// The number of those whose placement is a guess.
+    pub guesses: usize,
+    /// The largest tree comes first.
     pub roots: Vec<Node>,
 }
 
@@ -31,18 +50,22 @@ pub(super) struct Node {
     pub table: String,
     /// The columns of the shard key, separated by commas.
     pub key: String,
-    /// Remarks on its backfill, its global indexes, its references across shards and its being a
-    /// guess.
+    pub basis: Basis,
+    /// The reason for the table's placement.
+    pub reason: String,
+    /// Remarks on its backfill, its global indexes and its references across shards.
     pub notes: Vec<String>,
-    /// The tables of the group that refer to this one.
+    /// The number of tables in this tree, including its root.
+    pub size: usize,
+    /// The tables of the group that refer to this one, with the largest tree first.
     pub children: Vec<Self>,
 }
 
 /// Identifies a `Group`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct GroupId<'a> {
-    placement: Placement,
-    /// The name of the co-location group; empty for tables without a key.
+    kind: GroupKind,
+    /// The name of the co-location group; empty if the tables share no key.
     name: &'a str,
 }
 
@@ -52,46 +75,63 @@ type Unplaced<'a> = BTreeMap<Option<&'a str>, Vec<&'a TableDesign>>;
 
 /// The graph of the tables and their relations.
 struct Layout<'a> {
+    target: Target,
     tables: BTreeMap<&'a str, &'a TableDesign>,
     /// For each table, the other tables to which it refers.
     parents: BTreeMap<&'a str, Vec<&'a str>>,
-    /// The tables whose placement is marked as a guess.
-    guesses: BTreeSet<&'a str>,
+    reasons: BTreeMap<&'a str, &'a Reason>,
+    /// The number of tables in each co-location group.
+    group_sizes: BTreeMap<&'a str, usize>,
 }
 
-/// The groups of a design: the sharded ones first, and larger ones before smaller ones.
-pub(super) fn groups(
-    design: &Design,
-    relations: &[Relation],
-    guesses: BTreeSet<&str>,
-) -> Vec<Group> {
-    let tables = design.tables.iter().map(|table| (table.table.as_str(), table)).collect();
-    let mut layout = Layout { tables, parents: BTreeMap::new(), guesses };
-    for relation in relations.iter().filter(|relation| relation.table != relation.parent) {
-        let parents = layout.parents.entry(&relation.table).or_default();
-        if !parents.contains(&relation.parent.as_str()) {
-            parents.push(&relation.parent);
-        }
-    }
+/// The groups of a design, by kind and then with larger ones before smaller ones.
+pub(super) fn groups(report: &Report, design: &Design) -> Vec<Group> {
+    let layout = Layout::new(report, design);
     let mut members = BTreeMap::<_, Vec<_>>::new();
     for table in &design.tables {
-        members.entry(group_of(table)).or_default().push(table);
+        members.entry(layout.group_of(table)).or_default().push(table);
     }
     let mut groups: Vec<_> =
         members.into_iter().map(|(id, tables)| layout.group(id, &tables)).collect();
-    groups.sort_by_key(|group| (!group.placement.has_key(), Reverse(group.size)));
+    groups.sort_by_key(|group| (group.kind, Reverse(group.size)));
     groups
 }
 
-fn group_of(table: &TableDesign) -> GroupId<'_> {
-    if table.placement.has_key() {
-        GroupId { placement: Placement::Sharded, name: &table.group }
-    } else {
-        GroupId { placement: table.placement, name: "" }
-    }
-}
-
 impl<'a> Layout<'a> {
+    fn new(report: &'a Report, design: &'a Design) -> Self {
+        let mut parents = BTreeMap::<&str, Vec<&str>>::new();
+        for relation in report.relations.iter().filter(|relation| relation.table != relation.parent)
+        {
+            let known = parents.entry(&relation.table).or_default();
+            if !known.contains(&relation.parent.as_str()) {
+                known.push(&relation.parent);
+            }
+        }
+        let mut group_sizes = BTreeMap::new();
+        for table in design.tables.iter().filter(|table| table.placement.has_key()) {
+            *group_sizes.entry(table.group.as_str()).or_default() += 1;
+        }
+        Self {
+            target: report.options.target,
+            tables: design.tables.iter().map(|table| (table.table.as_str(), table)).collect(),
+            parents,
+            reasons: report.reasons.iter().map(|reason| (reason.table.as_str(), reason)).collect(),
+            group_sizes,
+        }
+    }
+
+    fn group_of(&self, table: &'a TableDesign) -> GroupId<'a> {
+        let unnamed = |kind| GroupId { kind, name: "" };
+        let named = |kind| GroupId { kind, name: &table.group };
+        match table.placement {
+            Placement::Reference => unnamed(GroupKind::Reference),
+            Placement::Unsharded => unnamed(GroupKind::Unsharded),
+            _ if self.group_sizes[table.group.as_str()] == 1 => unnamed(GroupKind::OwnKeys),
+            _ if self.target.abilities().colocates_tables => named(GroupKind::Colocated),
+            _ => named(GroupKind::SameKey),
+        }
+    }
+
     fn parents_of(&self, table: &TableDesign) -> impl Iterator<Item = &'a TableDesign> {
         let names = self.parents.get(&*table.table).into_iter().flatten();
         names.filter_map(|name| self.tables.get(name).copied())
@@ -102,7 +142,7 @@ impl<'a> Layout<'a> {
         if let Some(backfill) = &table.backfill {
             return Some(&backfill.parent);
         }
-        let parents = self.parents_of(table).filter(|parent| group_of(parent) == group_of(table));
+        let parents = self.parents_of(table).filter(|parent| are_grouped(table, parent));
         let most_specific = parents.max_by_key(|parent| self.parents_of(parent).count())?;
         Some(&most_specific.table)
     }
@@ -121,13 +161,32 @@ impl<'a> Layout<'a> {
                 roots.push(self.node(table, &mut unplaced, /* depth */ 0));
             }
         }
-        let GroupId { placement, name } = id;
-        let title = match placement {
-            Placement::Reference => "Copied to every shard".into(),
-            Placement::Unsharded => "Unsharded, on the first shard".into(),
-            Placement::Sharded | Placement::Backfill => format!("Sharded by {name}"),
-        };
-        Group { title, placement, size: members.len(), roots }
+        roots.sort_by_key(|root| Reverse(root.size));
+        Group {
+            kind: id.kind,
+            title: title(id, members.len()),
+            caption: self.caption(id.kind),
+            size: members.len(),
+            guesses: members.iter().filter(|table| self.basis(table) == Basis::Guess).count(),
+            roots,
+        }
+    }
+
+    fn caption(&self, kind: GroupKind) -> String {
+        match kind {
+            GroupKind::Colocated => "Rows with the same key share a shard.".into(),
+            GroupKind::SameKey => format!(
+                "{} places each table separately, so related rows may be on different shards.",
+                self.target.name()
+            ),
+            GroupKind::OwnKeys => "Related rows may be on other shards.".into(),
+            GroupKind::Reference => "Any shard can read all rows.".into(),
+            GroupKind::Unsharded => "Each table stays whole on one shard.".into(),
+        }
+    }
+
+    fn basis(&self, table: &TableDesign) -> Basis {
+        self.reasons.get(&*table.table).map_or(Basis::Guess, |reason| reason.basis)
     }
 
     /// Builds the tree under `table`. Removing its children from `unplaced` ensures that each table
@@ -139,24 +198,54 @@ impl<'a> Layout<'a> {
                 children.push(self.node(child, unplaced, depth + 1));
             }
         }
+        children.sort_by_key(|child| Reverse(child.size));
+        let reason = self.reasons.get(&*table.table).map(|reason| reason.explanation.clone());
         Node {
             table: table.table.clone(),
             key: table.key.join(", "),
+            basis: self.basis(table),
+            reason: reason.unwrap_or_default(),
             notes: self.notes(table),
+            size: 1 + children.iter().map(|child| child.size).sum::<usize>(),
             children,
         }
     }
 
     fn notes(&self, table: &TableDesign) -> Vec<String> {
-        let backfill = table.backfill.iter().map(|path| format!("backfill from {}", path.parent));
-        let indexes = table.global_indexes.iter().map(|column| format!("global index on {column}"));
+        let mut notes = Vec::new();
+        notes.extend(table.backfill.iter().map(|path| format!("backfill from {}", path.parent)));
+        if !table.global_indexes.is_empty() {
+            notes.push(format!("global index on {}", table.global_indexes.join(", ")));
+        }
         let is_remote = |parent: &&TableDesign| {
-            parent.placement != Placement::Reference && group_of(parent) != group_of(table)
+            parent.placement != Placement::Reference && !are_grouped(table, parent)
         };
-        let remote_parents = self.parents_of(table).filter(is_remote);
-        let remote =
-            remote_parents.map(|parent| format!("refers to {} across shards", parent.table));
-        let guess = self.guesses.contains(&*table.table).then(|| String::from("guess"));
-        guess.into_iter().chain(backfill).chain(indexes).chain(remote).collect()
+        let remote: Vec<_> = self.parents_of(table).filter(is_remote).collect();
+        match remote[..] {
+            [] => {}
+            [parent] => notes.push(format!("refers to {} across shards", parent.table)),
+            _ => notes.push(format!("refers to {} tables across shards", remote.len())),
+        }
+        notes
+    }
+}
+
+/// Whether two tables have the same key, or else the same placement without a key.
+fn are_grouped(table: &TableDesign, other: &TableDesign) -> bool {
+    if table.placement.has_key() {
+        other.placement.has_key() && table.group == other.group
+    } else {
+        table.placement == other.placement
+    }
+}
+
+fn title(GroupId { kind, name }: GroupId<'_>, size: usize) -> String {
+    match kind {
+        GroupKind::Colocated => format!("Sharded together by {name}"),
+        GroupKind::SameKey => format!("Sharded separately by {name}"),
+        GroupKind::OwnKeys if size == 1 => "Sharded by its own key".into(),
+        GroupKind::OwnKeys => "Sharded by their own keys".into(),
+        GroupKind::Reference => "Copied to every shard".into(),
+        GroupKind::Unsharded => "Unsharded".into(),
     }
 }

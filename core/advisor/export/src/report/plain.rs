@@ -1,15 +1,19 @@
 //! Renders the sections of a report as plain text for a terminal. Paragraphs are wrapped, the
-//! diagram becomes an indented tree, and long lists of findings are cut short.
+//! diagram becomes an indented tree, long lists of findings are cut short, and asides come last.
 
 use super::diagram::Node;
-use super::{Block, Finding, Section};
+use super::routes::{RouteShare, share_of_calls};
+use super::{Block, Finding, Headline, Row, Section, percent};
 use crate::quote::single_line;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_advisor_model::Basis;
 
 const WIDTH: usize = 100;
 const MAX_FINDINGS: usize = 10;
+/// The length of the bar of a route that all calls take.
+const BAR_CHARS: f64 = 40.0;
 
 /// Appends lines to the text of the report.
 #[derive(Default)]
@@ -19,20 +23,35 @@ struct Writer {
 
 pub(super) fn render(sections: &[Section]) -> String {
     let mut writer = Writer::default();
-    for Section { title, blocks } in sections {
-        writer.line(title);
-        writer.line(&"=".repeat(title.chars().count().min(WIDTH)));
+    for Section { title, note, blocks, .. } in sections {
+        writer.heading(&if note.is_empty() { title.clone() } else { format!("{title} ({note})") });
         for block in blocks {
             writer.block(block);
-            if !writer.output.ends_with("\n\n") {
-                writer.line("");
-            }
+            writer.end_paragraph();
+        }
+    }
+    for block in sections.iter().flat_map(|section| &section.blocks) {
+        if let Block::Aside { title, text } = block {
+            writer.heading(title);
+            writer.wrap("", text);
+            writer.end_paragraph();
         }
     }
     writer.output
 }
 
 impl Writer {
+    fn heading(&mut self, title: &str) {
+        self.line(title);
+        self.line(&"=".repeat(title.chars().count().min(WIDTH)));
+    }
+
+    fn end_paragraph(&mut self) {
+        if !self.output.ends_with("\n\n") {
+            self.line("");
+        }
+    }
+
     /// Control characters from the input must not reach the terminal.
     fn line(&mut self, text: &str) {
         self.output += single_line(text).trim_end();
@@ -58,17 +77,39 @@ impl Writer {
     fn block(&mut self, block: &Block) {
         match block {
             Block::Paragraph(text) => self.wrap("", text),
-            // The table of designs has the same metrics.
-            Block::Headlines(_) => {}
+            Block::Aside { .. } => {}
+            Block::Headlines(headlines) => {
+                for Headline { term, value } in headlines {
+                    self.line(&format!("{}: {value}", term.label));
+                }
+            }
             Block::Diagram(groups) => {
                 for group in groups {
-                    self.line(&group.title);
+                    self.wrap("", &format!("{}. {}", group.title, group.caption));
                     self.tree(&group.roots, "  ");
                 }
             }
-            Block::Table(rows) => self.table(rows),
+            Block::RouteBar(shares) => self.route_bars(shares),
+            Block::Statements(RouteShare { route, share }, findings) => {
+                self.line(&format!("{}: {}", route.label(), share_of_calls(*share)));
+                self.findings(findings);
+            }
+            Block::Table { header, rows } => {
+                let labelled =
+                    |Row { term, cells }: &Row| [&[term.label.into()], &cells[..]].concat();
+                let rows = [header.clone()].into_iter().chain(rows.iter().map(labelled));
+                self.table(&Vec::from_iter(rows));
+            }
             Block::Findings(findings) => self.findings(findings),
         }
+    }
+
+    fn route_bars(&mut self, shares: &[RouteShare]) {
+        let row = |RouteShare { route, share }: &RouteShare| {
+            let bar = "#".repeat((share * BAR_CHARS + 0.5) as usize);
+            Vec::from([route.label().into(), format!("{:>8}", percent(*share)), bar])
+        };
+        self.table(&Vec::from_iter(shares.iter().map(row)));
     }
 
     fn findings(&mut self, findings: &[Finding]) {
@@ -86,8 +127,10 @@ impl Writer {
     }
 
     fn tree(&mut self, nodes: &[Node], indent: &str) {
-        for Node { table, key, notes, children } in nodes {
+        for Node { table, key, basis, notes, children, .. } in nodes {
             let key = if key.is_empty() { String::new() } else { format!(" ({key})") };
+            let guess = (*basis == Basis::Guess).then_some("guess");
+            let notes: Vec<_> = guess.into_iter().chain(notes.iter().map(String::as_str)).collect();
             self.line(&format!("{indent}{table}{key}  {}", notes.join("; ")));
             self.tree(children, &format!("{indent}  "));
         }

@@ -37,8 +37,8 @@ pub(super) const ROWS: u64 = 300;
 pub(super) const ROW: &str = ":row_no";
 pub(super) const NEW_ROW: &str = ":new_no";
 const MAX_TENANTS: u64 = 100;
-/// The rows of one INSERT get numbers that are this far apart. The stride exceeds the number of
-/// requests in a scenario, so the rows of two requests never get the same number.
+/// The rows of one INSERT get numbers that are this far apart. After this many requests a number
+/// can recur, which is harmless because every INSERT has a conflict clause.
 const NEW_ROW_STRIDE: usize = 2_000;
 const MAX_QUERY_BYTES: usize = 6_000;
 /// A tenant is hot if it has more than this share of the traffic, and more than `MIN_HOT_FACTOR`

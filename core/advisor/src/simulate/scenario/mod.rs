@@ -3,7 +3,7 @@
 //! The scenario lets the user watch the design under traffic, and contains none of the user's rows
 //! or arguments. It must also fit in a link. Every value is therefore a function of a row number,
 //! so rows take one `generate_series` per table, and the workload's integer parameters select
-//! existing rows.
+//! existing rows. The run has no end, so that the user has time to change the load or crash a node.
 //!
 //! `generator` makes the rows and queries, and this module writes the scenario's text.
 
@@ -34,9 +34,6 @@ const SETUP_START_MS: usize = 100;
 /// shards.
 const SETUP_MS_PER_STATEMENT: usize = 20;
 const SHARDS_PER_SETUP_MS: usize = 4;
-const TRAFFIC_MS: usize = 5_000;
-/// The time after the traffic in which its last statements can end.
-const DRAIN_MS: usize = 1_000;
 /// The shares of a workload are written in tenths of a percent.
 const TOTAL_SHARES: u32 = 1_000;
 /// Starts a line that continues the previous command.
@@ -68,13 +65,12 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
         "title    Your design for {}\n\
          summary  {} of your {}, with generated rows and values and without foreign \
          keys. {traffic}\n\
-         {setup}at {start}ms workload 200/s, for {TRAFFIC_MS}ms{}\n\
-         end      {}ms\n",
+         {setup}at {start}ms workload 200/s{}\n\
+         end      never\n",
         advisor.options.target.name(),
         scope.tables.len(),
         pluralize(design.tables.len(), "table"),
         workload(&queries, generator.hot_share()),
-        start + TRAFFIC_MS + DRAIN_MS,
     );
     // `without_double_quotes` expands the escapes of a string that it rewrites. That can produce
     // control characters, which must not reach the scenario.

@@ -73,12 +73,15 @@ pub struct PageState {
 }
 
 impl PageState {
-    pub(super) fn new(player: Player, initial_notice: Option<Notice>) -> Self {
+    pub(super) fn new(player: Player, initial_notice: Option<Notice>, closes_script: bool) -> Self {
         let script_width = PanelWidth::stored("width.script", SCRIPT_WIDTH, SCRIPT_WIDTHS);
         let inspector_width =
             PanelWidth::stored("width.inspector", INSPECTOR_WIDTH, INSPECTOR_WIDTHS);
         let [script, inspector, timeline] =
             ["open.script", "open.inspector", "open.timeline"].map(PanelState::stored);
+        if closes_script {
+            script.is_open.set(false);
+        }
         inspector.open_on_selection(player);
         let builder_open = RwSignal::new(false);
         let has_program = player.watch_text(|session| has_block(session.text()));
