@@ -5,7 +5,7 @@ use shardlab_advisor_model::ExportFile;
 use shardlab_layout::unit;
 use shardlab_ui::export::download_text;
 
-use crate::report::Fold;
+use crate::report::fold;
 use crate::state::State;
 
 const MAX_PREVIEW_CHARS: f64 = 50_000.0;
@@ -30,18 +30,16 @@ pub(crate) fn section(state: State) -> AnyView {
         let target = state.with_answer(|answer| answer.options.target.name());
         format!("{} for {target}", unit::quantity(files.read().len() as u64, "files"))
     });
-    view! {
-        <Fold id="export" title="Migrate with the exported files" note>
-            <p>"Start with the runbook. "
-                {move || state.with_answer(|answer| answer.export.validation.replace('`', ""))}</p>
-            <ul class="advisor-exports">
-                <For each=names key=String::clone children=move |name| row(state, files, name) />
-            </ul>
-            <p>"To fail a CI job when too many queries scatter under this design:"</p>
-            <pre>"shardlab advise FILE... --design design.json --max-scatter 5%"</pre>
-        </Fold>
-    }
-    .into_any()
+    let content = view! {
+        <p>"Start with the runbook. "
+            {move || state.with_answer(|answer| answer.export.validation.clone())}</p>
+        <ul class="advisor-exports">
+            <For each=names key=String::clone children=move |name| row(state, files, name) />
+        </ul>
+        <p>"To fail a CI job when too many queries scatter under this design:"</p>
+        <pre>"shardlab advise FILE... --design design.json --max-scatter 5%"</pre>
+    };
+    fold("export", "Migrate with the exported files", note, content.into_any())
 }
 
 fn row(state: State, files: Memo<Vec<ExportFile>>, name: String) -> AnyView {

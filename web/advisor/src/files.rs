@@ -9,7 +9,7 @@ use wasm_bindgen::JsValue;
 use web_sys::{Event, File, FileList, HtmlInputElement};
 
 use crate::examples;
-use crate::report::Fold;
+use crate::report::fold;
 use crate::state::State;
 
 /// Adds the files of a drop or of the file picker.
@@ -149,15 +149,16 @@ fn commands() -> AnyView {
             </li>
         }
     });
-    view! {
-        <div class="advice advice-folds">
-            <Fold id="commands" title="How to get the files"
-                note="Commands for PostgreSQL and MySQL">
-                <p>"Replace mydb with the name of your database. Formats are recognised by content. \
-                    Any file may be gzipped."</p>
-                <ul class="advisor-commands">{rows.collect_view()}</ul>
-            </Fold>
-        </div>
-    }
-    .into_any()
+    let content = view! {
+        <p>"Replace mydb with the name of your database. Formats are recognised by content. \
+            Any file may be gzipped."</p>
+        <ul class="advisor-commands">{rows.collect_view()}</ul>
+    };
+    let section = fold(
+        "commands",
+        "How to get the files",
+        "Commands for PostgreSQL and MySQL".into(),
+        content.into_any(),
+    );
+    view! { <div class="advice advice-folds">{section}</div> }.into_any()
 }

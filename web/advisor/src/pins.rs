@@ -7,7 +7,7 @@ use shardlab_layout::unit;
 use shardlab_ui::widgets::button::Button;
 
 use crate::pin_editor::PinEditor;
-use crate::report::Fold;
+use crate::report::fold;
 use crate::state::State;
 
 /// The number of rows at first. Each press of "Show more tables" doubles it.
@@ -30,35 +30,33 @@ pub(crate) fn section(state: State) -> AnyView {
         0 => "Overrule a table’s placement or key".to_owned(),
         count => format!("{} pinned", unit::quantity(count as u64, "tables")),
     });
-    view! {
-        <Fold id="pins" title="Pin your own choices" note>
-            <p>"Fix a table’s placement, key or global indexes. The advisor searches again \
-                for the rest."</p>
-            <div class="advisor-form">
-                <input class="field" type="search" aria-label="Filter tables"
-                    placeholder="Filter by table or key"
-                    data-role="advisor-filter" bind:value=filter />
-                <Button label="Unpin all"
-                    disabled=Signal::derive(move || state.options.read().pins.is_empty())
-                    on_press=move |()| state.change_options(|options| options.pins.clear()) />
-            </div>
-            <table class="advisor-table advisor-pins">
-                <caption>{caption}</caption>
-                <thead><tr>
-                    <th scope="col">"Table"</th>
-                    <th scope="col">"Design"</th>
-                    <th scope="col"><span class="visually-hidden">"Actions"</span></th>
-                </tr></thead>
-                <For each=visible key=|position| *position
-                    children=move |position| row(state, position) />
-            </table>
-            <Show when=has_more>
-                <Button label="Show more tables" class="small"
-                    on_press=move |()| *limit.write() *= 2 />
-            </Show>
-        </Fold>
-    }
-    .into_any()
+    let content = view! {
+        <p>"Fix a table’s placement, key or global indexes. The advisor searches again \
+            for the rest."</p>
+        <div class="advisor-form">
+            <input class="field" type="search" aria-label="Filter tables"
+                placeholder="Filter by table or key"
+                data-role="advisor-filter" bind:value=filter />
+            <Button label="Unpin all"
+                disabled=Signal::derive(move || state.options.read().pins.is_empty())
+                on_press=move |()| state.change_options(|options| options.pins.clear()) />
+        </div>
+        <table class="advisor-table advisor-pins">
+            <caption>{caption}</caption>
+            <thead><tr>
+                <th scope="col">"Table"</th>
+                <th scope="col">"Design"</th>
+                <th scope="col"><span class="visually-hidden">"Actions"</span></th>
+            </tr></thead>
+            <For each=visible key=|position| *position
+                children=move |position| row(state, position) />
+        </table>
+        <Show when=has_more>
+            <Button label="Show more tables" class="small"
+                on_press=move |()| *limit.write() *= 2 />
+        </Show>
+    };
+    fold("pins", "Pin your own choices", note, content.into_any())
 }
 
 /// The positions in `Answer::tables` of the tables whose name or design contains `filter`, which is

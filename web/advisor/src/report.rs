@@ -90,17 +90,17 @@ pub(crate) fn part(state: State, part: ReportPart, own_sections: AnyView) -> Any
 }
 
 /// A section of the page that is folded like those of the report.
-#[component]
-pub(crate) fn Fold(
+pub(crate) fn fold(
     id: &'static str,
     title: &'static str,
-    #[prop(into)] note: Signal<String>,
-    children: Children,
-) -> impl IntoView {
+    note: Signal<String>,
+    content: AnyView,
+) -> AnyView {
     view! {
         <details data-section=id>
             <summary><h3>{title}</h3>" "<small>{move || note.get()}</small></summary>
-            <div class="advice-body advisor-section">{children()}</div>
+            <div class="advice-body advisor-section">{content}</div>
         </details>
     }
+    .into_any()
 }

@@ -9,7 +9,7 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_worker::Worker;
 
 use crate::protocol::{ShareJob, ShareLink};
-use crate::report::Fold;
+use crate::report::fold;
 use crate::state::State;
 
 pub(crate) fn section(state: State) -> AnyView {
@@ -44,21 +44,19 @@ pub(crate) fn section(state: State) -> AnyView {
         Some(Err(error)) => view! { <p class="advisor-error">{error}</p> }.into_any(),
         None => worker.is_running().then_some("Creating the link …").into_any(),
     };
-    view! {
-        <Fold id="share" title="Share this answer" note="As a link that needs no server">
-            <p>"The link itself contains the schema, the query templates, statistics and your \
-                choices. Rows and literal values are left out unless you include them, so the \
-                recipient’s figures can differ."</p>
-            <label class="advisor-check">
-                <input type="checkbox" data-role="advisor-include-values"
-                    bind:checked=includes_values />
-                "Include sampled rows and literal values"
-            </label>
-            <div><Button label="Create link" data_role="advisor-share" on_press=create /></div>
-            <div role="status">{result}</div>
-        </Fold>
-    }
-    .into_any()
+    let content = view! {
+        <p>"The link itself contains the schema, the query templates, statistics and your \
+            choices. Rows and literal values are left out unless you include them, so the \
+            recipient’s figures can differ."</p>
+        <label class="advisor-check">
+            <input type="checkbox" data-role="advisor-include-values"
+                bind:checked=includes_values />
+            "Include sampled rows and literal values"
+        </label>
+        <div><Button label="Create link" data_role="advisor-share" on_press=create /></div>
+        <div role="status">{result}</div>
+    };
+    fold("share", "Share this answer", "As a link that needs no server".into(), content.into_any())
 }
 
 fn link_field(link: &ShareLink) -> AnyView {

@@ -13,7 +13,9 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
-use shardlab_advisor_model::{Basis, Design, Placement, Reason, Report, TableDesign, Target};
+use shardlab_advisor_model::{
+    Basis, Design, Placement, Reason, Relation, Report, TableDesign, Target,
+};
 
 /// Deeper tables start a new tree, which keeps the diagram narrow.
 const MAX_DEPTH: usize = 4;
@@ -53,12 +55,18 @@ pub(super) struct Node {
     pub basis: Basis,
     /// The reason for the table's placement.
     pub reason: String,
-    /// Remarks on its backfill, its global indexes and its references across shards.
-    pub notes: Vec<String>,
+    pub notes: Vec<Note>,
     /// The number of tables in this tree, including its root.
     pub size: usize,
     /// The tables of the group that refer to this one, with the largest tree first.
     pub children: Vec<Self>,
+}
+
+/// A remark on a table's backfill, its global indexes or its references to other groups.
+pub(super) struct Note {
+    pub label: String,
+    /// A sentence that explains the label.
+    pub explanation: String,
 }
 
 /// Identifies a `Group`.
@@ -164,7 +172,7 @@ impl<'a> Layout<'a> {
         roots.sort_by_key(|root| Reverse(root.size));
         Group {
             kind: id.kind,
-            title: title(id, members.len()),
+            title: title(id, members),
             caption: self.caption(id.kind),
             size: members.len(),
             guesses: members.iter().filter(|table| self.basis(table) == Basis::Guess).count(),
@@ -175,11 +183,10 @@ impl<'a> Layout<'a> {
     fn caption(&self, kind: GroupKind) -> String {
         match kind {
             GroupKind::Colocated => "Rows with the same key share a shard.".into(),
-            GroupKind::SameKey => format!(
-                "{} places each table separately, so related rows may be on different shards.",
-                self.target.name()
-            ),
-            GroupKind::OwnKeys => "Related rows may be on other shards.".into(),
+            GroupKind::SameKey => {
+                format!("{} does not keep related rows together.", self.target.name())
+            }
+            GroupKind::OwnKeys => "No other table has the same key.".into(),
             GroupKind::Reference => "Any shard can read all rows.".into(),
             GroupKind::Unsharded => "Each table stays whole on one shard.".into(),
         }
@@ -211,22 +218,34 @@ impl<'a> Layout<'a> {
         }
     }
 
-    fn notes(&self, table: &TableDesign) -> Vec<String> {
-        let mut notes = Vec::new();
-        notes.extend(table.backfill.iter().map(|path| format!("backfill from {}", path.parent)));
-        if !table.global_indexes.is_empty() {
-            notes.push(format!("global index on {}", table.global_indexes.join(", ")));
-        }
+    fn notes(&self, table: &TableDesign) -> Vec<Note> {
+        let backfill = table.backfill.as_ref().map(|Relation { parent, .. }| Note {
+            label: format!("backfill from {parent}"),
+            explanation: format!("The key is a new column, which must be filled from {parent}."),
+        });
+        let columns = table.global_indexes.join(", ");
+        let indexes = (!columns.is_empty()).then(|| Note {
+            label: format!("global index on {columns}"),
+            explanation: "A global index finds a row's shard from a column other than the key."
+                .into(),
+        });
+        [backfill, indexes, self.remote_parents(table)].into_iter().flatten().collect()
+    }
+
+    /// A note on the relations that leave the table's group, since no line shows them.
+    fn remote_parents(&self, table: &TableDesign) -> Option<Note> {
         let is_remote = |parent: &&TableDesign| {
             parent.placement != Placement::Reference && !are_grouped(table, parent)
         };
-        let remote: Vec<_> = self.parents_of(table).filter(is_remote).collect();
-        match remote[..] {
-            [] => {}
-            [parent] => notes.push(format!("refers to {} across shards", parent.table)),
-            _ => notes.push(format!("refers to {} tables across shards", remote.len())),
-        }
-        notes
+        let remote: Vec<&str> =
+            self.parents_of(table).filter(is_remote).map(|parent| &*parent.table).collect();
+        let label = match remote[..] {
+            [] => return None,
+            [parent] => format!("refers to {parent}"),
+            _ => format!("refers to {} tables", remote.len()),
+        };
+        let explanation = format!("Its references to {} cross shards.", remote.join(", "));
+        Some(Note { label, explanation })
     }
 }
 
@@ -239,12 +258,14 @@ fn are_grouped(table: &TableDesign, other: &TableDesign) -> bool {
     }
 }
 
-fn title(GroupId { kind, name }: GroupId<'_>, size: usize) -> String {
+fn title(GroupId { kind, name }: GroupId<'_>, members: &[&TableDesign]) -> String {
     match kind {
         GroupKind::Colocated => format!("Sharded together by {name}"),
         GroupKind::SameKey => format!("Sharded separately by {name}"),
-        GroupKind::OwnKeys if size == 1 => "Sharded by its own key".into(),
-        GroupKind::OwnKeys => "Sharded by their own keys".into(),
+        GroupKind::OwnKeys => match members {
+            [table] => format!("Sharded by {}", table.group),
+            _ => "Sharded by their own keys".into(),
+        },
         GroupKind::Reference => "Copied to every shard".into(),
         GroupKind::Unsharded => "Unsharded".into(),
     }

@@ -130,7 +130,8 @@ impl Writer {
         for Node { table, key, basis, notes, children, .. } in nodes {
             let key = if key.is_empty() { String::new() } else { format!(" ({key})") };
             let guess = (*basis == Basis::Guess).then_some("guess");
-            let notes: Vec<_> = guess.into_iter().chain(notes.iter().map(String::as_str)).collect();
+            let notes: Vec<_> =
+                guess.into_iter().chain(notes.iter().map(|note| &*note.label)).collect();
             self.line(&format!("{indent}{table}{key}  {}", notes.join("; ")));
             self.tree(children, &format!("{indent}  "));
         }

@@ -80,9 +80,10 @@ fn counted_calls(Coverage { calls, understood_calls, .. }: &Coverage) -> String 
     if *calls == 0 {
         String::new()
     } else if calls == understood_calls {
-        format!("{}, as written today", pluralize(*calls, "call"))
+        "All calls, as they are written today".into()
     } else {
-        format!("{understood_calls} of {} were understood", pluralize(*calls, "call"))
+        let share = percent(*understood_calls as f64 / *calls as f64);
+        format!("The {share} of the calls that were understood")
     }
 }
 

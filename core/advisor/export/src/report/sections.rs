@@ -66,7 +66,12 @@ fn design(report: &Report, best: &Candidate) -> Section {
     ];
     let options = &report.options;
     let note = format!("{} on {}", pluralize(options.shards, "shard"), options.target.name());
-    Section::new("design", ReportPart::Overview, format!("{condition}: {}", best.name), blocks)
+    // A name starts with a capital, as in "By accounts", but here it continues a phrase.
+    let mut name = best.name.clone();
+    if let Some(initial) = name.get_mut(..1) {
+        initial.make_ascii_lowercase();
+    }
+    Section::new("design", ReportPart::Overview, format!("{condition}: {name}"), blocks)
         .with_note(note)
 }
 

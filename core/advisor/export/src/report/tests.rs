@@ -41,7 +41,7 @@ fn diagram_promises_colocation_only_on_targets_that_have_it() {
 }
 
 #[test]
-fn large_diagram_has_every_table_and_does_not_fold_the_copied_ones() {
+fn large_diagram_has_every_table_and_keeps_the_box_of_the_copied_ones_in_view() {
     let mut tables: Vec<_> = (0..150)
         .map(|number| sharded(&format!("t{number}"), &format!("g{}", number % 9)))
         .collect();

@@ -64,7 +64,8 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     let text = format!(
         "title    Your design for {}\n\
          summary  {} of your {}, with generated rows and values and without foreign \
-         keys. {traffic}\n\
+         keys. {traffic} Shardlab's own planner routes the queries, so their routes can differ \
+         from those in the report.\n\
          {setup}at {start}ms workload 200/s{}\n\
          end      never\n",
         advisor.options.target.name(),

@@ -40,9 +40,11 @@ pub(super) fn render(shares: &[RouteShare]) -> String {
     for (position, &RouteShare { route, share }) in shares.iter().enumerate() {
         let (Segment { start, width }, column) = (&segments[position], columns[position]);
         let attributes = attributes(route);
+        // The line is vertical if the label starts below the segment.
+        let line_start = (column as f64).clamp(*start, start + width);
         shapes += &format!(
             "<g {attributes}><rect x='{start:.2}%' width='{width:.2}%' height='{BAR_HEIGHT}'/>\
-             <line x1='{start:.2}%' y1='{BAR_HEIGHT}' x2='{column}%' y2='{DRAWING_HEIGHT}'/></g>"
+             <line x1='{line_start:.2}%' y1='{BAR_HEIGHT}' x2='{column}%' y2='{DRAWING_HEIGHT}'/></g>"
         );
         let span = columns.get(position + 1).unwrap_or(&COLUMNS) - column;
         let label = [text_element("b", &percent(share)), " ".into(), term(routes::term(route))];
@@ -74,8 +76,9 @@ fn label_columns(segments: &[Segment]) -> Vec<usize> {
     let mut earliest = 0;
     for (position, segment) in segments.iter().enumerate() {
         let latest = COLUMNS - (segments.len() - position) * LABEL_COLUMNS;
-        let nearest = (segment.start + 0.5) as usize;
-        let column = nearest.clamp(earliest, latest);
+        let truncated = segment.start as usize;
+        let first_below = truncated + usize::from((truncated as f64) < segment.start);
+        let column = first_below.clamp(earliest, latest);
         columns.push(column);
         earliest = column + LABEL_COLUMNS;
     }

@@ -1,8 +1,9 @@
 //! Draws the diagram of a design as nested lists, which the style sheet connects with lines.
 //!
-//! The diagram must fit on a screen whether it has three tables or hundreds. It therefore shows
-//! only the largest co-location groups at first, and of a large group only a *preview*: the tables
-//! nearest to the roots of its largest trees. Disclosure buttons reveal the rest.
+//! The diagram must fit on a screen whether it has three tables or hundreds. A large group
+//! therefore shows only a *preview* at first: the tables nearest to the roots of its largest trees.
+//! In a large design, only the two largest co-location groups show any tables, and the small ones
+//! share one line. Disclosure buttons reveal the rest.
 
 use super::{described, disclosure, element, text_element};
 use crate::report::diagram::{Group, GroupKind, Node};
@@ -13,30 +14,56 @@ use alloc::{format, vec};
 use shardlab_advisor_model::Basis;
 use shardlab_base::number::pluralize;
 
-const VISIBLE_KEY_GROUPS: usize = 2;
+/// A design with more tables or groups is large.
+const MAX_SMALL_DESIGN_TABLES: usize = 24;
+const MAX_SMALL_DESIGN_GROUPS: usize = 6;
+/// The number of groups that show tables in a large design.
+const MAIN_GROUPS: usize = 2;
 /// A group with more tables gets a preview.
 const MAX_WHOLE_TABLES: usize = 10;
-const PREVIEW_TABLES: usize = 6;
+const PREVIEW_TABLES: usize = 5;
+/// More tables without children share one line to their parent.
+const MAX_SEPARATE_LEAVES: usize = 2;
 /// Four shards, which the style sheet fills according to the kind of group.
 const PICTOGRAM: &str =
     "<span class='advice-shards' aria-hidden='true'><i></i><i></i><i></i><i></i></span>";
 
 pub(super) fn diagram(groups: &[Group]) -> String {
-    let boxes =
-        |groups: Vec<&Group>| element("div class='advice-diagram'", groups.into_iter().map(group));
-    let key_groups = groups.partition_point(|group| group.kind < GroupKind::OwnKeys);
-    if key_groups <= VISIBLE_KEY_GROUPS + 1 {
-        return boxes(groups.iter().collect());
+    const TAG: &str = "div class='advice-diagram'";
+    let tables: usize = groups.iter().map(|group| group.size).sum();
+    if tables <= MAX_SMALL_DESIGN_TABLES && groups.len() <= MAX_SMALL_DESIGN_GROUPS {
+        return element(TAG, groups.iter().map(open_group));
     }
-    // The copied and the unsharded tables are always shown, since they are placed differently.
-    let visible = groups[..VISIBLE_KEY_GROUPS].iter().chain(&groups[key_groups..]);
-    let folded = &groups[VISIBLE_KEY_GROUPS..key_groups];
-    let tables: usize = folded.iter().map(|group| group.size).sum();
-    let label = format!("Show {} more groups with {tables} tables", folded.len());
-    boxes(visible.collect()) + &disclosure(&label, boxes(folded.iter().collect()))
+    let (main, others) = groups.split_at(MAIN_GROUPS.min(groups.len()));
+    // There are at most three groups without a common key, and each is placed in a different way.
+    let (minor, keyless) =
+        others.split_at(others.partition_point(|group| group.kind < GroupKind::OwnKeys));
+    let visible = main.iter().map(open_group).chain(keyless.iter().map(closed_group));
+    let mut html = element(TAG, visible);
+    if !minor.is_empty() {
+        let tables: usize = minor.iter().map(|group| group.size).sum();
+        let label = format!("Show {} with {tables} tables", pluralize(minor.len(), "more group"));
+        html += &disclosure(&label, element(TAG, minor.iter().map(open_group)));
+    }
+    html
 }
 
-fn group(group: &Group) -> String {
+/// A box that shows the group's tables, or a preview of them.
+fn open_group(group: &Group) -> String {
+    let tree = |forest| element("div class='advice-tree'", [forest]);
+    if group.size <= MAX_WHOLE_TABLES {
+        return frame(group, tree(forest(&group.roots, &|_| true, Level::Roots)));
+    }
+    let previewed = preview(&group.roots);
+    let is_previewed = |node: &Node| previewed.contains(&*node.table);
+    frame(group, folded_tables(group) + &tree(forest(&group.roots, &is_previewed, Level::Roots)))
+}
+
+fn closed_group(group: &Group) -> String {
+    frame(group, folded_tables(group))
+}
+
+fn frame(group: &Group, content: String) -> String {
     let keyword = match group.kind {
         GroupKind::Colocated => "colocated",
         GroupKind::SameKey => "same-key",
@@ -46,27 +73,16 @@ fn group(group: &Group) -> String {
     };
     let heading =
         [PICTOGRAM.into(), text_element("h3", &group.title), text_element("small", &group.caption)];
-    let mut children = vec![element("header", heading)];
-    let all_tables = forest(&group.roots, &|_| true);
-    if group.size <= MAX_WHOLE_TABLES {
-        children.push(element("div class='advice-tree'", [all_tables]));
-    } else {
-        let previewed = preview(&group.roots);
-        let first_tables = forest(&group.roots, &|node| previewed.contains(&*node.table));
-        children.push(disclosure(&show_all_label(group), all_tables));
-        let rest = text_element("small", &format!("and {} more", group.size - previewed.len()));
-        children.push(element("div class='advice-tree'", [first_tables, rest]));
-    }
-    element(&format!("div data-group='{keyword}'"), children)
+    element(&format!("div data-group='{keyword}'"), [element("header", heading), content])
 }
 
-/// The label counts the guesses, because the preview may show none of them.
-fn show_all_label(group: &Group) -> String {
-    let label = format!("Show all {} tables", group.size);
-    match group.guesses {
-        0 => label,
-        guesses => format!("{label}, with {}", pluralize(guesses, "guess")),
+/// All tables behind a disclosure button. Its label counts the guesses, which it hides too.
+fn folded_tables(group: &Group) -> String {
+    let mut label = format!("Show {}", pluralize(group.size, "table"));
+    if group.guesses > 0 {
+        label += &format!(" ({})", pluralize(group.guesses, "guess"));
     }
+    disclosure(&label, forest(&group.roots, &|_| true, Level::Roots))
 }
 
 /// The names of the tables in a preview. It takes the largest tree breadth first, and goes on to
@@ -83,16 +99,27 @@ fn preview(roots: &[Node]) -> BTreeSet<&str> {
     names
 }
 
-/// A list of trees. The tables without children share its last item, in which they wrap like words.
-fn forest(nodes: &[Node], is_shown: &dyn Fn(&Node) -> bool) -> String {
+/// Whether the trees of a list have a parent, to which lines must lead.
+#[derive(Clone, Copy, PartialEq)]
+enum Level {
+    Roots,
+    Children,
+}
+
+/// A list of trees. To save room, the tables without children can share its last item, in which
+/// they wrap like words.
+fn forest(nodes: &[Node], is_shown: &dyn Fn(&Node) -> bool, level: Level) -> String {
     let shown = nodes.iter().filter(|node| is_shown(node));
-    let (parents, leaves): (Vec<&Node>, Vec<&Node>) =
+    let (mut trees, mut leaves): (Vec<&Node>, Vec<&Node>) =
         shown.partition(|node| node.children.iter().any(is_shown));
-    let trees = parents
-        .into_iter()
-        .map(|node| element("li", [table(node), forest(&node.children, is_shown)]));
+    if level == Level::Children && leaves.len() <= MAX_SEPARATE_LEAVES {
+        trees.append(&mut leaves);
+    }
+    let tree = |node: &Node| {
+        element("li", [table(node), forest(&node.children, is_shown, Level::Children)])
+    };
     let leaves = element("li class='advice-leaves'", leaves.into_iter().map(table));
-    element("ul", trees.chain([leaves]))
+    element("ul", trees.into_iter().map(tree).chain([leaves]))
 }
 
 fn table(node: &Node) -> String {
@@ -105,7 +132,11 @@ fn table(node: &Node) -> String {
         element("span", [text_element("b", &node.table), " ".into(), text_element("em", mark)]),
         text_element("code", &node.key),
     ];
-    lines.extend(node.notes.iter().map(|note| text_element("small", note)));
+    let mut description = node.reason.clone();
+    for note in &node.notes {
+        lines.push(text_element("small", &note.label));
+        description.extend([" ", &note.explanation]);
+    }
     let tag = format!("div class='advice-node' data-mark='{mark}'");
-    element(&described(&tag, &node.reason), [lines.join(" ")])
+    element(&described(&tag, &description), [lines.join(" ")])
 }
