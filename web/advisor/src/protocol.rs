@@ -92,6 +92,8 @@ pub struct Answer {
     pub options: Options,
     /// The number of shards in the design, even if `options` leaves it open.
     pub shards: usize,
+    /// As in the report's verdict.
+    pub should_shard: Option<bool>,
     pub sections: Vec<HtmlSection>,
     /// The cost model's estimate for the recommended design.
     pub single_shard_share: Option<f64>,

@@ -33,6 +33,10 @@ impl Content {
     }
 }
 
+fn title(state: State, part: ReportPart) -> &'static str {
+    part.title(state.with_answer(|answer| answer.should_shard))
+}
+
 fn section_ids(state: State, part: ReportPart) -> Vec<String> {
     state.with_answer(|answer| {
         let sections = answer.sections.iter().filter(|section| section.part == part);
@@ -58,7 +62,7 @@ pub(crate) fn overview(state: State) -> AnyView {
     };
     view! {
         <div class="advice advice-overview" id=OVERVIEW_ID data-role="advisor-result" tabindex="-1"
-            role="region" aria-label=ReportPart::Overview.title()>
+            role="region" aria-label=move || title(state, ReportPart::Overview)>
             <For each=move || section_ids(state, ReportPart::Overview) key=String::clone
                 children=section />
         </div>
@@ -79,7 +83,7 @@ pub(crate) fn part(state: State, part: ReportPart, own_sections: AnyView) -> Any
     };
     view! {
         <section class="advice-part">
-            <h2>{part.title()}</h2>
+            <h2>{move || title(state, part)}</h2>
             <div class="advice-folds">
                 <For each=move || section_ids(state, part) key=String::clone children=section />
                 {own_sections}

@@ -242,12 +242,14 @@ pub enum ReportPart {
 }
 
 impl ReportPart {
-    /// The heading above the part's sections.
+    /// The heading above the part's sections. The steps are not urged on a user who may not need
+    /// shards; `should_shard` is that of the `Verdict`.
     #[must_use]
-    pub fn title(self) -> &'static str {
+    pub fn title(self, should_shard: Option<bool>) -> &'static str {
         match self {
             Self::Overview => "The recommendation",
-            Self::NextSteps => "What to do next",
+            Self::NextSteps if should_shard == Some(true) => "What to do next",
+            Self::NextSteps => "What to do next, if you shard",
             Self::Background => "Behind the answer",
         }
     }

@@ -90,6 +90,7 @@ fn answer(advisor: &Advisor, report: &Report, requested: &Options) -> Answer {
     Answer {
         options: requested.clone(),
         shards: advisor.options.shards,
+        should_shard: report.verdict.should_shard,
         sections: report::html_sections(report),
         single_shard_share: best.estimated.single_shard_share,
         tables: table_choices(&advisor.input.schema, report),

@@ -8,7 +8,7 @@
 //!
 //! Invariant: a box claims that rows share a shard only if the target co-locates tables.
 
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -77,9 +77,12 @@ struct GroupId<'a> {
     name: &'a str,
 }
 
-/// The tables that have not been drawn yet, by the name of the table to draw them under. Those
-/// without a parent are under `None`.
-type Unplaced<'a> = BTreeMap<Option<&'a str>, Vec<&'a TableDesign>>;
+/// The tables of a group that have not been drawn yet.
+struct Unplaced<'a> {
+    names: BTreeSet<&'a str>,
+    /// All tables of the group, by the name of the table to draw them under.
+    children: BTreeMap<&'a str, Vec<&'a TableDesign>>,
+}
 
 /// The graph of the tables and their relations.
 struct Layout<'a> {
@@ -145,10 +148,14 @@ impl<'a> Layout<'a> {
         names.filter_map(|name| self.tables.get(name).copied())
     }
 
-    /// The source of the table's key, or else its most specific parent in the same group.
+    /// The source of the table's key, or else its most specific parent in the same group. The table
+    /// after which a group is named is always a root.
     fn tree_parent(&self, table: &'a TableDesign) -> Option<&'a str> {
         if let Some(backfill) = &table.backfill {
             return Some(&backfill.parent);
+        }
+        if table.table == table.group {
+            return None;
         }
         let parents = self.parents_of(table).filter(|parent| are_grouped(table, parent));
         let most_specific = parents.max_by_key(|parent| self.parents_of(parent).count())?;
@@ -156,18 +163,18 @@ impl<'a> Layout<'a> {
     }
 
     fn group(&self, id: GroupId<'_>, members: &[&'a TableDesign]) -> Group {
-        let mut unplaced = Unplaced::new();
+        let names = members.iter().map(|table| table.table.as_str()).collect();
+        let mut unplaced = Unplaced { names, children: BTreeMap::new() };
         for &table in members {
-            unplaced.entry(self.tree_parent(table)).or_default().push(table);
-        }
-        // `None` sorts first, so the tables without a parent become the first roots, and `node`
-        // removes their descendants. Tables that remain after that are in a cycle or below
-        // `MAX_DEPTH`, and start further trees.
-        let mut roots = Vec::new();
-        while let Some((_, tables)) = unplaced.pop_first() {
-            for table in tables {
-                roots.push(self.node(table, &mut unplaced, /* depth */ 0));
+            if let Some(parent) = self.tree_parent(table) {
+                unplaced.children.entry(parent).or_default().push(table);
             }
+        }
+        let mut roots = Vec::new();
+        while let Some(&name) = unplaced.names.first() {
+            let root = self.highest_unplaced(self.tables[name], &unplaced);
+            unplaced.names.remove(&*root.table);
+            roots.push(self.node(root, &mut unplaced, /* depth */ 0));
         }
         roots.sort_by_key(|root| Reverse(root.size));
         Group {
@@ -178,6 +185,22 @@ impl<'a> Layout<'a> {
             guesses: members.iter().filter(|table| self.basis(table) == Basis::Guess).count(),
             roots,
         }
+    }
+
+    /// Follows the parents of `table` as long as they are not drawn yet, or once around a cycle.
+    fn highest_unplaced(
+        &self,
+        mut table: &'a TableDesign,
+        unplaced: &Unplaced<'a>,
+    ) -> &'a TableDesign {
+        let mut visited = BTreeSet::new();
+        while visited.insert(&table.table)
+            && let Some(parent) = self.tree_parent(table)
+            && unplaced.names.contains(parent)
+        {
+            table = self.tables[parent];
+        }
+        table
     }
 
     fn caption(&self, kind: GroupKind) -> String {
@@ -201,8 +224,10 @@ impl<'a> Layout<'a> {
     fn node(&self, table: &'a TableDesign, unplaced: &mut Unplaced<'a>, depth: usize) -> Node {
         let mut children = Vec::new();
         if depth < MAX_DEPTH {
-            for child in unplaced.remove(&Some(table.table.as_str())).unwrap_or_default() {
-                children.push(self.node(child, unplaced, depth + 1));
+            for child in unplaced.children.remove(&*table.table).unwrap_or_default() {
+                if unplaced.names.remove(&*child.table) {
+                    children.push(self.node(child, unplaced, depth + 1));
+                }
             }
         }
         children.sort_by_key(|child| Reverse(child.size));

@@ -28,8 +28,9 @@ use shardlab_advisor_model::{HtmlSection, Report, ReportPart};
 const STYLE: &str = concat!(
     include_str!("../../../../../static/style/tokens.css"),
     include_str!("../../../../../static/style/advice.css"),
-    "body { max-width: 70rem; margin: auto; padding: var(--space-4); font-family: var(--sans);",
+    "body { max-width: 58rem; margin: auto; padding: var(--space-4); font-family: var(--sans);",
     " color: var(--text); background: var(--background); }",
+    "h1 { font-size: var(--font-size-2); font-weight: 400; color: var(--text-muted); }",
 );
 
 struct Section {
@@ -121,7 +122,7 @@ pub fn html(report: &Report) -> String {
 <main><h1>Sharding design</h1>{}</main>
 </html>
 "#,
-        markup::document(&sections::from_report(report))
+        markup::document(&sections::from_report(report), report.verdict.should_shard)
     )
 }
 

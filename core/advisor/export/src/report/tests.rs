@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_advisor_model::{
-    Candidate, Design, Placement, QueryAdvice, Reason, Report, Route, TableDesign, Target,
+    Candidate, Design, Placement, QueryAdvice, Reason, Relation, Report, Route, TableDesign, Target,
 };
 
 fn sharded(table: &str, group: &str) -> TableDesign {
@@ -52,6 +52,31 @@ fn large_diagram_has_every_table_and_keeps_the_box_of_the_copied_ones_in_view() 
     }
     let (visible, _) = diagram.split_once("Show 7 more groups with 116 tables").unwrap();
     assert!(visible.contains("<b>plans</b>"));
+}
+
+#[test]
+fn a_cycle_of_relations_stays_one_tree() {
+    let tables = ["customers", "payments", "staff", "stores"];
+    let mut report = report_on(tables.map(|table| sharded(table, "store_id")).into());
+    let references = [
+        ("payments", "customers"),
+        ("customers", "stores"),
+        ("staff", "stores"),
+        ("stores", "staff"),
+    ];
+    let relation = |(table, parent): (&str, &str)| Relation {
+        table: table.into(),
+        parent: parent.into(),
+        ..Relation::default()
+    };
+    report.relations = references.map(relation).into();
+    let tree = "
+  stores (id)  guess
+    customers (id)  guess
+      payments (id)  guess
+    staff (id)  guess
+";
+    assert!(text(&report).contains(tree), "{}", text(&report));
 }
 
 #[test]

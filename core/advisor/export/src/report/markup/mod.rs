@@ -52,14 +52,15 @@ fn disclosure(label: &str, content: String) -> String {
 }
 
 /// The whole report. The advisor's page builds the same structure around its controls.
-pub(super) fn document(sections: &[Section]) -> String {
+pub(super) fn document(sections: &[Section], should_shard: Option<bool>) -> String {
     let parts = sections.chunk_by(|left, right| left.part == right.part).map(|sections| {
         let rendered = sections.iter().map(section);
         match sections[0].part {
             ReportPart::Overview => element("div class='advice-overview'", rendered.map(unfolded)),
             part => {
                 let folds = element("div class='advice-folds'", rendered.map(folded));
-                element("section class='advice-part'", [text_element("h2", part.title()), folds])
+                let heading = text_element("h2", part.title(should_shard));
+                element("section class='advice-part'", [heading, folds])
             }
         }
     });

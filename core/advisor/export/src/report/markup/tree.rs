@@ -2,8 +2,8 @@
 //!
 //! The diagram must fit on a screen whether it has three tables or hundreds. A large group
 //! therefore shows only a *preview* at first: the tables nearest to the roots of its largest trees.
-//! In a large design, only the two largest co-location groups show any tables, and the small ones
-//! share one line. Disclosure buttons reveal the rest.
+//! In a large design, only the first two groups show any tables, and the remaining co-location
+//! groups are only counted. Disclosure buttons reveal the rest.
 
 use super::{described, disclosure, element, text_element};
 use crate::report::diagram::{Group, GroupKind, Node};
