@@ -5,6 +5,7 @@ use leptos::prelude::*;
 use shardlab_advisor_model::{Placement, TableDesign};
 use shardlab_layout::unit;
 use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::focus::focus;
 
 use crate::pin_editor::PinEditor;
 use crate::report::fold;
@@ -95,6 +96,12 @@ fn row(state: State, position: usize) -> AnyView {
     let name = move || table.read().design.table.clone();
     let is_unpinned = move || state.pin_of(&name()).is_none();
     let is_open = RwSignal::new(false);
+    let change_id = move || format!("advisor-change-{position}");
+    // The button hides itself, so the focus moves to its neighbor.
+    let unpin = move |_| {
+        editor.unpin();
+        focus(&change_id());
+    };
     view! {
         <tbody>
             <tr>
@@ -105,8 +112,9 @@ fn row(state: State, position: usize) -> AnyView {
                     <button type="button" class="button small plain" data-role="advisor-unpin"
                         hidden=is_unpinned
                         aria-label=move || format!("Unpin {}", name())
-                        on:click=move |_| editor.unpin()>"Unpin"</button>
+                        on:click=unpin>"Unpin"</button>
                     <button type="button" class="button small" data-role="advisor-change"
+                        id=change_id()
                         aria-label=move || format!("Change {}", name())
                         aria-expanded=move || is_open.get().to_string()
                         on:click=move |_| is_open.update(|open| *open = !*open)>"Change"</button>

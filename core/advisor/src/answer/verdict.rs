@@ -187,8 +187,13 @@ fn utilization(plan: &Plan) -> String {
 /// A phrase such as "at 80.0 % of its capacity, limited by storage".
 fn one_server_load(plan: &Plan) -> String {
     let one_server = plan.alternatives[0].sizing;
-    let (used, limit) = (percent(one_server.utilization()), one_server.bottleneck().name());
-    format!("at {used} of its capacity, limited by {limit}")
+    let (used, limit) = (one_server.utilization(), one_server.bottleneck().name());
+    let amount = if used < 2.0 {
+        format!("{} of", percent(used))
+    } else {
+        format!("{} times", decimal(used))
+    };
+    format!("at {amount} its capacity, limited by {limit}")
 }
 
 /// A sentence on how long the database can do without shards, if it still can.

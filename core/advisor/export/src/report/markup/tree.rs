@@ -24,6 +24,10 @@ const MAX_WHOLE_TABLES: usize = 10;
 const PREVIEW_TABLES: usize = 5;
 /// More tables without children share one line to their parent.
 const MAX_SEPARATE_LEAVES: usize = 2;
+/// The width of the narrowest box in which trees grow to the right.
+const MAX_SIDEWAYS_CHARS: usize = 72;
+/// The width of a table's padding and of the line that leads to it.
+const TABLE_MARGIN_CHARS: usize = 5;
 /// Four shards, which the style sheet fills according to the kind of group.
 const PICTOGRAM: &str =
     "<span class='advice-shards' aria-hidden='true'><i></i><i></i><i></i><i></i></span>";
@@ -50,13 +54,31 @@ pub(super) fn diagram(groups: &[Group]) -> String {
 
 /// A box that shows the group's tables, or a preview of them.
 fn open_group(group: &Group) -> String {
-    let tree = |forest| element("div class='advice-tree'", [forest]);
     if group.size <= MAX_WHOLE_TABLES {
-        return frame(group, tree(forest(&group.roots, &|_| true, Level::Roots)));
+        return frame(group, visible_trees(&group.roots, &|_| true));
     }
     let previewed = preview(&group.roots);
     let is_previewed = |node: &Node| previewed.contains(&*node.table);
-    frame(group, folded_tables(group) + &tree(forest(&group.roots, &is_previewed, Level::Roots)))
+    frame(group, folded_tables(group) + &visible_trees(&group.roots, &is_previewed))
+}
+
+/// Trees grow to the right if their names leave room for that, and otherwise downward.
+fn visible_trees(roots: &[Node], is_shown: &dyn Fn(&Node) -> bool) -> String {
+    let fits = width_in_chars(roots, is_shown) <= MAX_SIDEWAYS_CHARS;
+    let tag =
+        if fits { "div class='advice-tree advice-sideways'" } else { "div class='advice-tree'" };
+    element(tag, [forest(roots, is_shown, Level::Roots)])
+}
+
+/// The least width of trees that grow to the right. Only the notes and the keys can wrap.
+fn width_in_chars(nodes: &[Node], is_shown: &dyn Fn(&Node) -> bool) -> usize {
+    let width = |node: &Node| {
+        let notes = node.notes.iter().flat_map(|note| note.label.split(' '));
+        let words = notes.chain(node.key.split(' ')).chain([&*node.table]);
+        let longest = words.map(str::len).max().unwrap_or(0);
+        longest + TABLE_MARGIN_CHARS + width_in_chars(&node.children, is_shown)
+    };
+    nodes.iter().filter(|node| is_shown(node)).map(width).max().unwrap_or(0)
 }
 
 fn closed_group(group: &Group) -> String {
