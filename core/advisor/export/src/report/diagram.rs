@@ -209,9 +209,9 @@ impl<'a> Layout<'a> {
             GroupKind::SameKey => {
                 format!("{} does not keep related rows together.", self.target.name())
             }
-            GroupKind::OwnKeys => "No other table has the same key.".into(),
+            GroupKind::OwnKeys => "No key is shared.".into(),
             GroupKind::Reference => "Any shard can read all rows.".into(),
-            GroupKind::Unsharded => "Each table stays whole on one shard.".into(),
+            GroupKind::Unsharded => "A table stays on one shard.".into(),
         }
     }
 
