@@ -11,6 +11,7 @@ use crate::input::{InMemoryFile, read_all};
 use crate::model::{Call, Column, Input, Options, Pin, Target, Template};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
+use shardlab_runtime::session::{Session, Time};
 use shardlab_sql::Value;
 use shardlab_sql_datagen::population::State;
 
@@ -365,4 +366,25 @@ fn a_sharded_table_keeps_its_unique_expression_index() {
         assert!(text.contains(&format!("create unique index on users {keys}")), "{text}");
         assert!(text.contains(&format!("on conflict {keys}")), "{text}");
     }
+}
+
+#[test]
+fn endless_traffic_starts_after_the_indexes_are_built() {
+    let table = |number| {
+        format!(
+            "create table t{number} (id int primary key, a int, b int, c int);
+             create index on t{number} (a); create index on t{number} (b);
+             create index on t{number} (c);"
+        )
+    };
+    let schema: String = (0..6).map(table).collect();
+    let advisor = advise(fixtures::input(&schema, Vec::new()), Vec::new());
+    let text = super::scenario(&advisor, &advisor.ranking.candidates[0].design).unwrap();
+    assert_eq!(text.matches("create index").count(), 18, "{text}");
+    let mut session = Session::open(super::scenario::LABS, &text);
+    assert!(session.scenario().is_endless());
+    session.seek(Time(3_000_000));
+    let buckets = session.activity(0, Time::ZERO, Time::NEVER).buckets;
+    assert_eq!(buckets.iter().map(|bucket| bucket.failed).sum::<u64>(), 0, "{text}");
+    assert!(buckets.iter().map(|bucket| bucket.completed).sum::<u64>() > 100, "{text}");
 }

@@ -34,6 +34,8 @@ const SETUP_START_MS: usize = 100;
 /// shards.
 const SETUP_MS_PER_STATEMENT: usize = 20;
 const SHARDS_PER_SETUP_MS: usize = 4;
+/// The further time allowed for an index, which is built online in several steps.
+const SETUP_MS_PER_INDEX: usize = 60;
 /// The shares of a workload are written in tenths of a percent.
 const TOTAL_SHARES: u32 = 1_000;
 /// Starts a line that continues the previous command.
@@ -100,10 +102,13 @@ pub(super) fn setup(database: &Database) -> Result<Setup, String> {
     // Each statement is a string of its own, and gets a line of its own.
     let run = run.replace(";\" \"", &format!(";\"{INDENT}\""));
     let statement_ms = SETUP_MS_PER_STATEMENT + shards / SHARDS_PER_SETUP_MS;
+    let is_index =
+        |sql: &&String| sql.starts_with("create index") || sql.starts_with("create unique index");
+    let indexes_ms = database.script.iter().filter(is_index).count() * SETUP_MS_PER_INDEX;
     Ok(Setup {
         text: format!("sql      {shards} shards\nat {SETUP_START_MS}ms {run}\n"),
         // The second `SETUP_START_MS` is a margin between the setup and the traffic.
-        end_ms: 2 * SETUP_START_MS + database.script.len() * statement_ms,
+        end_ms: 2 * SETUP_START_MS + database.script.len() * statement_ms + indexes_ms,
     })
 }
 
