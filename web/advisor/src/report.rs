@@ -1,7 +1,7 @@
 //! Shows the sections of the report, which the worker has rendered as HTML.
 //!
-//! The structure is that of the exported `report.html`, so both use `advice.css`. Each section keeps
-//! its element from one answer to the next, and its content is replaced only if it differs. A
+//! The structure is that of the exported `report.html`, so both use `advice.css`. Each section
+//! keeps its element from one answer to the next, and its content is replaced only if it differs. A
 //! section that the user has opened therefore stays open when an option changes.
 
 use leptos::prelude::*;

@@ -156,7 +156,8 @@ fn number_field(state: State, field: NumberField) -> AnyView {
         <label class="advice-hint" data-hint=hint>
             {label}
             <input class="field" type="number" min=min max=max step=step placeholder=placeholder
-                aria-label=label aria-description=hint data-role=role prop:value=text on:change=on_change />
+                aria-label=label aria-description=hint data-role=role
+                prop:value=text on:change=on_change />
         </label>
     }
     .into_any()
@@ -174,8 +175,10 @@ fn target_field(state: State) -> AnyView {
         view! { <option value=keyword prop:selected=is_selected>{name}</option> }
     });
     view! {
-        <label class="advisor-wide">"Target"<select class="field" data-role="advisor-target" on:change=on_change>
-            {choices}</select></label>
+        <label class="advisor-wide">
+            "Target"
+            <select class="field" data-role="advisor-target" on:change=on_change>{choices}</select>
+        </label>
     }
     .into_any()
 }

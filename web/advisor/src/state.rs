@@ -38,7 +38,7 @@ pub(crate) struct State {
     /// The recommended design as a scenario for the playground, or the reason why there is none.
     /// `None` until the worker has sent either.
     pub(crate) scenario: RwSignal<Option<Result<Scenario, String>>>,
-    /// The number of tables whose design changed with the latest options; `None` for a first answer.
+    /// The number of tables whose design changed with the latest options; `None` at first.
     pub(crate) changed_tables: RwSignal<Option<usize>>,
     pub(crate) failure: RwSignal<Option<Failure>>,
     /// Set while the user has something to wait for, and also if the job stops during that time.

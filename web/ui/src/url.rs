@@ -20,7 +20,8 @@ pub struct UrlState {
     pub stage_mode: Option<StageMode>,
     /// For embedding in another site: shows only the stage, paused.
     pub embed: bool,
-    /// Opens as a playground, which plays in real time from the linked moment with the script closed.
+    /// Opens as a playground, which plays in real time from the linked moment. The script
+    /// starts closed.
     pub builder: bool,
 }
 

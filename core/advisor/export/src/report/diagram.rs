@@ -4,7 +4,8 @@
 //! tables, and all the sharded tables that share their key with no other. Relations form a graph,
 //! so each table is drawn under just one parent: the source of its backfilled key, or else the
 //! parent in its group that has the most parents itself. For example, if `order_items` refers to
-//! `orders` and to `customers`, and `orders` refers to `customers`, the items appear under `orders`.
+//! `orders` and to `customers`, and `orders` refers to `customers`, the items appear under
+//! `orders`.
 //!
 //! Invariant: a box claims that rows share a shard only if the target co-locates tables.
 

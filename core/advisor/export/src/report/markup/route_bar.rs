@@ -44,14 +44,16 @@ pub(super) fn render(shares: &[RouteShare]) -> String {
         let line_start = (column as f64).clamp(*start, start + width);
         shapes += &format!(
             "<g {attributes}><rect x='{start:.2}%' width='{width:.2}%' height='{BAR_HEIGHT}'/>\
-             <line x1='{line_start:.2}%' y1='{BAR_HEIGHT}' x2='{column}%' y2='{DRAWING_HEIGHT}'/></g>"
+             <line x1='{line_start:.2}%' y1='{BAR_HEIGHT}' \
+             x2='{column}%' y2='{DRAWING_HEIGHT}'/></g>"
         );
         let span = columns.get(position + 1).unwrap_or(&COLUMNS) - column;
         let label = [text_element("b", &percent(share)), " ".into(), term(routes::term(route))];
         labels += &element(&format!("td colspan='{span}' {attributes}"), label);
     }
     format!(
-        "<div class='advice-routes'><svg height='{DRAWING_HEIGHT}' aria-hidden='true'>{shapes}</svg>\
+        "<div class='advice-routes'><svg height='{DRAWING_HEIGHT}' aria-hidden='true'>\
+         {shapes}</svg>\
          <table role='presentation'><colgroup span='{COLUMNS}'></colgroup><tr>{labels}</tr></table>\
          </div>"
     )
