@@ -5,8 +5,10 @@ use leptos::prelude::*;
 use shardlab_advisor_model::{Placement, TableDesign};
 use shardlab_layout::unit;
 use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::focus::focus;
 
 use crate::pin_editor::PinEditor;
+use crate::report::fold;
 use crate::state::State;
 
 /// The number of rows at first. Each press of "Show more tables" doubles it.
@@ -25,36 +27,37 @@ pub(crate) fn section(state: State) -> AnyView {
         });
         format!("Showing {} of {total}.{}", visible().len(), routed.unwrap_or_default())
     };
-    view! {
-        <section class="advisor-section">
-            <h2 id="advisor-pins" tabindex="-1">"Pin your own choices"</h2>
-            <p>"Fix a table’s placement, key or global indexes. The advisor searches again \
-                for the rest."</p>
-            <div class="advisor-form">
-                <input class="field" type="search" aria-label="Filter tables"
-                    placeholder="Filter by table or key"
-                    data-role="advisor-filter" bind:value=filter />
-                <Button label="Unpin all"
-                    disabled=Signal::derive(move || state.options.read().pins.is_empty())
-                    on_press=move |()| state.change_options(|options| options.pins.clear()) />
-            </div>
-            <table class="advisor-table advisor-pins">
-                <caption>{caption}</caption>
-                <thead><tr>
-                    <th scope="col">"Table"</th>
-                    <th scope="col">"Design"</th>
-                    <th scope="col"><span class="visually-hidden">"Actions"</span></th>
-                </tr></thead>
-                <For each=visible key=|position| *position
-                    children=move |position| row(state, position) />
-            </table>
-            <Show when=has_more>
-                <Button label="Show more tables" class="small"
-                    on_press=move |()| *limit.write() *= 2 />
-            </Show>
-        </section>
-    }
-    .into_any()
+    let note = Signal::derive(move || match state.options.read().pins.len() {
+        0 => "Overrule a table’s placement or key".to_owned(),
+        count => format!("{} pinned", unit::quantity(count as u64, "tables")),
+    });
+    let content = view! {
+        <p>"Fix a table’s placement, key or global indexes. The advisor searches again \
+            for the rest."</p>
+        <div class="advisor-form">
+            <input class="field" type="search" aria-label="Filter tables"
+                placeholder="Filter by table or key"
+                data-role="advisor-filter" bind:value=filter />
+            <Button label="Unpin all"
+                disabled=Signal::derive(move || state.options.read().pins.is_empty())
+                on_press=move |()| state.change_options(|options| options.pins.clear()) />
+        </div>
+        <table class="advisor-table advisor-pins">
+            <caption>{caption}</caption>
+            <thead><tr>
+                <th scope="col">"Table"</th>
+                <th scope="col">"Design"</th>
+                <th scope="col"><span class="visually-hidden">"Actions"</span></th>
+            </tr></thead>
+            <For each=visible key=|position| *position
+                children=move |position| row(state, position) />
+        </table>
+        <Show when=has_more>
+            <Button label="Show more tables" class="small"
+                on_press=move |()| *limit.write() *= 2 />
+        </Show>
+    };
+    fold("pins", "Pin your own choices", note, content.into_any())
 }
 
 /// The positions in `Answer::tables` of the tables whose name or design contains `filter`, which is
@@ -93,6 +96,12 @@ fn row(state: State, position: usize) -> AnyView {
     let name = move || table.read().design.table.clone();
     let is_unpinned = move || state.pin_of(&name()).is_none();
     let is_open = RwSignal::new(false);
+    let change_id = move || format!("advisor-change-{position}");
+    // The button hides itself, so the focus moves to its neighbor.
+    let unpin = move |_| {
+        editor.unpin();
+        focus(&change_id());
+    };
     view! {
         <tbody>
             <tr>
@@ -103,8 +112,9 @@ fn row(state: State, position: usize) -> AnyView {
                     <button type="button" class="button small plain" data-role="advisor-unpin"
                         hidden=is_unpinned
                         aria-label=move || format!("Unpin {}", name())
-                        on:click=move |_| editor.unpin()>"Unpin"</button>
+                        on:click=unpin>"Unpin"</button>
                     <button type="button" class="button small" data-role="advisor-change"
+                        id=change_id()
                         aria-label=move || format!("Change {}", name())
                         aria-expanded=move || is_open.get().to_string()
                         on:click=move |_| is_open.update(|open| *open = !*open)>"Change"</button>

@@ -3,7 +3,7 @@
 //! The scenario lets the user watch the design under traffic, and contains none of the user's rows
 //! or arguments. It must also fit in a link. Every value is therefore a function of a row number,
 //! so rows take one `generate_series` per table, and the workload's integer parameters select
-//! existing rows.
+//! existing rows. The run has no end, so that the user has time to change the load or crash a node.
 //!
 //! `generator` makes the rows and queries, and this module writes the scenario's text.
 
@@ -34,9 +34,8 @@ const SETUP_START_MS: usize = 100;
 /// shards.
 const SETUP_MS_PER_STATEMENT: usize = 20;
 const SHARDS_PER_SETUP_MS: usize = 4;
-const TRAFFIC_MS: usize = 5_000;
-/// The time after the traffic in which its last statements can end.
-const DRAIN_MS: usize = 1_000;
+/// The further time allowed for an index, which is built online in several steps.
+const SETUP_MS_PER_INDEX: usize = 60;
 /// The shares of a workload are written in tenths of a percent.
 const TOTAL_SHARES: u32 = 1_000;
 /// Starts a line that continues the previous command.
@@ -67,14 +66,14 @@ pub fn scenario(advisor: &Advisor, design: &Design) -> Result<String, String> {
     let text = format!(
         "title    Your design for {}\n\
          summary  {} of your {}, with generated rows and values and without foreign \
-         keys. {traffic}\n\
-         {setup}at {start}ms workload 200/s, for {TRAFFIC_MS}ms{}\n\
-         end      {}ms\n",
+         keys. {traffic} Shardlab's own planner routes the queries, so their routes can differ \
+         from those in the report.\n\
+         {setup}at {start}ms workload 200/s{}\n\
+         end      never\n",
         advisor.options.target.name(),
         scope.tables.len(),
         pluralize(design.tables.len(), "table"),
         workload(&queries, generator.hot_share()),
-        start + TRAFFIC_MS + DRAIN_MS,
     );
     // `without_double_quotes` expands the escapes of a string that it rewrites. That can produce
     // control characters, which must not reach the scenario.
@@ -103,10 +102,13 @@ pub(super) fn setup(database: &Database) -> Result<Setup, String> {
     // Each statement is a string of its own, and gets a line of its own.
     let run = run.replace(";\" \"", &format!(";\"{INDENT}\""));
     let statement_ms = SETUP_MS_PER_STATEMENT + shards / SHARDS_PER_SETUP_MS;
+    let is_index =
+        |sql: &&String| sql.starts_with("create index") || sql.starts_with("create unique index");
+    let indexes_ms = database.script.iter().filter(is_index).count() * SETUP_MS_PER_INDEX;
     Ok(Setup {
         text: format!("sql      {shards} shards\nat {SETUP_START_MS}ms {run}\n"),
         // The second `SETUP_START_MS` is a margin between the setup and the traffic.
-        end_ms: 2 * SETUP_START_MS + database.script.len() * statement_ms,
+        end_ms: 2 * SETUP_START_MS + database.script.len() * statement_ms + indexes_ms,
     })
 }
 
