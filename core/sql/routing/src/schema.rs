@@ -3,7 +3,7 @@
 //!
 //! A table or view with exactly the given name wins. Otherwise case is ignored, as MySQL may do.
 
-use crate::shape::{self, Shape, parse_template};
+use crate::shape::{self, Literals, Parameters, Shape, parse_template};
 use alloc::{collections::BTreeMap, string::String, vec, vec::Vec};
 use shardlab_sql_syntax::statement::{CreateView, Statement};
 
@@ -20,6 +20,13 @@ pub struct Schema {
     views: BTreeMap<String, CreateView>,
     /// By table, the other tables that have a foreign key to it.
     children: Vec<Vec<usize>>,
+}
+
+/// The shape of a parsed statement, with the values that the statement has for its parameters.
+#[derive(Clone, Debug)]
+pub struct ParsedCall {
+    pub shape: Shape,
+    pub arguments: Vec<String>,
 }
 
 /// A table's columns and constraints.
@@ -132,13 +139,19 @@ impl Schema {
     /// statement was not understood.
     pub fn analyze(&self, template: &str) -> Result<Shape, String> {
         let parsed = parse_template(self, template)?;
-        shape::of_statement(self, &parsed.statement, parsed.parameter_count)
+        shape::of_statement(
+            self,
+            &parsed.statement,
+            Parameters::Placeholders(parsed.parameter_count),
+        )
     }
 
-    /// The shape of a parsed statement. Its literals and parameters count as values that are not
-    /// known, which suffices for its route, but not for comparing the keys of a transaction.
-    pub fn analyze_parsed(&self, statement: &Statement) -> Result<Shape, String> {
-        shape::of_statement(self, statement, /* parameter_count */ 0)
+    /// The shape of a statement that the engine has parsed, in which each literal and each bound
+    /// parameter counts as a parameter of the shape.
+    pub fn analyze_parsed(&self, statement: &Statement) -> Result<ParsedCall, String> {
+        let literals = Literals::of(statement);
+        let shape = shape::of_statement(self, statement, Parameters::Literals(&literals))?;
+        Ok(ParsedCall { shape, arguments: literals.arguments() })
     }
 
     /// Whether `analyze` can parse a template.

@@ -15,7 +15,7 @@
 use super::Binding;
 use super::classes::TermId;
 use super::rewrite::parameter_position;
-use super::walker::{Result, Walker};
+use super::walker::{Parameters, Result, Walker};
 use crate::ColumnKind;
 use alloc::{vec, vec::Vec};
 use shardlab_sql_syntax::ast::{
@@ -129,13 +129,7 @@ impl Walker<'_> {
     /// The term that stands for an expression. Subqueries in it add their accesses to the shape.
     pub(super) fn term(&mut self, expr: &Expr) -> Result<TermId> {
         self.nested(|walker| match &expr.kind {
-            ExprKind::Literal(Value::Text(text)) => {
-                // `rewrite` has turned each parameter into a string such as `'$1'`. A parameter's
-                // position is also its term ID.
-                let count = walker.classes.shape.parameters.len();
-                let parameter = parameter_position(text).filter(|position| *position < count);
-                Ok(parameter.unwrap_or_else(|| walker.classes.add(Binding::Constant)))
-            }
+            ExprKind::Literal(_) | ExprKind::Parameter(_) => Ok(walker.value(expr)),
             ExprKind::Column { table, name } => {
                 let column = walker.resolve(table.as_ref(), &name.text);
                 Ok(column.unwrap_or_else(|| walker.classes.add(Binding::Free)))
@@ -152,6 +146,18 @@ impl Walker<'_> {
             }
             _ => walker.operator(expr),
         })
+    }
+
+    /// The term of a literal or a parameter. A parameter's position is also its term ID.
+    fn value(&mut self, expr: &Expr) -> TermId {
+        let parameter = match (self.parameters, &expr.kind) {
+            (Parameters::Literals(literals), _) => literals.number(expr),
+            (Parameters::Placeholders(count), ExprKind::Literal(Value::Text(text))) => {
+                parameter_position(text).filter(|position| *position < count)
+            }
+            (Parameters::Placeholders(_), _) => None,
+        };
+        parameter.unwrap_or_else(|| self.classes.add(Binding::Constant))
     }
 
     /// The term of a cast. `created_at::date = $1` matches many values of `created_at`, so a cast
@@ -195,7 +201,7 @@ impl Walker<'_> {
         Ok(self.classes.add(Binding::Free))
     }
 
-    /// The term of any expression that has no rule of its own, including literals.
+    /// The term of any expression that has no rule of its own.
     fn operator(&mut self, expr: &Expr) -> Result<TermId> {
         if let Some(CompositeExpr::ArraySubquery(query)) = as_composite(expr) {
             let _element = self.subquery(query)?;

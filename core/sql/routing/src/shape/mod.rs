@@ -8,7 +8,8 @@
 //! accesses and one class, which holds `o.id` and `i.order_id` and is bound to `$1`. The statement
 //! needs only one shard if the tables are co-located by those columns.
 //!
-//! `rewrite` parses a template, and a `walker` visits its syntax tree with the methods in
+//! `rewrite` parses a template, or `literals` finds the values of a statement that is already
+//! parsed. A `walker` then visits the syntax tree with the methods in
 //! `statement`, `query`, `cte`, `condition` and `expression`. The walker turns each column, value
 //! and computed expression into a *term*, and reports the equalities between terms to `classes`,
 //! which builds the shape.
@@ -22,13 +23,15 @@ mod classes;
 mod condition;
 mod cte;
 mod expression;
+mod literals;
 mod query;
 mod rewrite;
 mod statement;
 mod walker;
 
+pub(crate) use literals::Literals;
 pub(crate) use rewrite::parse_template;
-pub(crate) use walker::of_statement;
+pub(crate) use walker::{Parameters, of_statement};
 
 use alloc::vec::Vec;
 

@@ -12,6 +12,7 @@
 
 use super::classes::{Classes, TermId};
 use super::cte::DeclaredCte;
+use super::literals::Literals;
 use super::{Access, AccessColumn, Operation, Shape};
 use crate::Schema;
 use alloc::{format, string::String, vec::Vec};
@@ -58,9 +59,19 @@ struct Correlation {
     outer: usize,
 }
 
+/// The form in which a syntax tree has its parameters.
+#[derive(Clone, Copy)]
+pub(crate) enum Parameters<'a> {
+    /// The tree comes from `rewrite`, and has this many parameters as strings such as `'$1'`.
+    Placeholders(usize),
+    /// The tree has the values themselves.
+    Literals(&'a Literals<'a>),
+}
+
 /// The names in scope and the terms found so far in one statement.
 pub(super) struct Walker<'a> {
     pub schema: &'a Schema,
+    pub parameters: Parameters<'a>,
     pub classes: Classes,
     /// The sources of each enclosing query, innermost last.
     pub scopes: Vec<Vec<Source>>,
@@ -84,15 +95,20 @@ pub(super) struct Walker<'a> {
     depth: usize,
 }
 
-/// Analyzes one statement. A statement that names no table but calls an unknown function is an
-/// error, because the function may use any table.
+/// Analyzes one statement. A template that names no table but calls an unknown function is an
+/// error, because the function may use any table. The engine's own statements have no such function.
 pub(crate) fn of_statement(
     schema: &Schema,
     statement: &Statement,
-    parameter_count: usize,
+    parameters: Parameters<'_>,
 ) -> Result<Shape> {
+    let parameter_count = match parameters {
+        Parameters::Placeholders(count) => count,
+        Parameters::Literals(literals) => literals.count(),
+    };
     let mut walker = Walker {
         schema,
+        parameters,
         classes: Classes::new(parameter_count),
         scopes: Vec::new(),
         ctes: Vec::new(),
@@ -110,6 +126,7 @@ pub(crate) fn of_statement(
     let mut shape = walker.classes.finish();
     merge_correlated_blocks(&mut shape, walker.correlations);
     if shape.accesses.is_empty()
+        && matches!(parameters, Parameters::Placeholders(_))
         && let Some(name) = walker.opaque_function
     {
         return Err(format!("the tables that function `{name}` uses are unknown"));
