@@ -96,6 +96,7 @@ fn column(column: &model::Column) -> Column {
         Kind::Integer => ColumnKind::Integer,
         Kind::Numeric | Kind::Float => ColumnKind::Fractional,
         Kind::Timestamp => ColumnKind::Timestamp,
+        Kind::Uuid => ColumnKind::Uuid,
         _ => ColumnKind::Other,
     };
     Column { name: column.name.clone(), kind }

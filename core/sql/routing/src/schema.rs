@@ -46,13 +46,14 @@ pub struct Column {
     pub kind: ColumnKind,
 }
 
-/// As much of a column's type as is needed to tell whether a cast rounds its values.
+/// As much of a column's type as is needed to tell whether a cast converts its values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ColumnKind {
     Integer,
     /// A number that may have a fraction.
     Fractional,
     Timestamp,
+    Uuid,
     #[default]
     Other,
 }

@@ -4,7 +4,7 @@
 //! the whole execution. The analysis never evaluates the expression. It represents it by a term
 //! (see the parent module), whose `Binding` says what is known about the value. For example, `$1`
 //! is bound to that parameter, `$1 + 1` is a constant, and `price + 1` varies by row and is *free*.
-//! A cast changes nothing unless it rounds a column, so `$1::uuid` is still the parameter `$1`.
+//! A cast changes nothing unless it converts a column, so `$1::uuid` is still the parameter `$1`.
 //!
 //! The walk has two side effects. A subquery adds its accesses to the statement's description, so
 //! even an expression whose value is useless must be walked. A parameter is also *associated* with
@@ -105,6 +105,20 @@ fn returns_set(name: &str) -> bool {
     ) || (name.starts_with("json") && ENDINGS.iter().any(|ending| name.ends_with(ending)))
 }
 
+/// Whether a cast to `target` leaves the values of a column of this kind as they are.
+fn keeps_values(kind: ColumnKind, target: Type) -> bool {
+    match kind {
+        ColumnKind::Integer => target.is_number(),
+        ColumnKind::Fractional => target.is_number() && !target.is_integer(),
+        ColumnKind::Timestamp => matches!(target, Type::Timestamp | Type::TimestampTz),
+        ColumnKind::Uuid => target == Type::Uuid,
+        ColumnKind::Other => {
+            !target.is_number()
+                && !matches!(target, Type::Uuid | Type::Char(Some(_)) | Type::Varchar(Some(_)))
+        }
+    }
+}
+
 /// The expression as an operation on arrays or rows, if it is one.
 pub(super) fn as_composite(expr: &Expr) -> Option<&CompositeExpr> {
     if let ExprKind::Composite(composite) = &expr.kind { Some(composite) } else { None }
@@ -160,20 +174,14 @@ impl Walker<'_> {
         parameter.unwrap_or_else(|| self.classes.add(Binding::Constant))
     }
 
-    /// The term of a cast. `created_at::date = $1` matches many values of `created_at`, so a cast
-    /// that rounds a column does not stand for that column.
+    /// The term of a cast. A cast stands for its column only if it keeps the values as they are
+    /// hashed. `created_at::date = $1` matches many values of `created_at`, and no planner derives
+    /// the shard of a number from the text in `id::text = $1`.
     fn cast(&mut self, operand: &Expr, target: Option<Type>) -> Result<TermId> {
         let term = self.term(operand)?;
-        let rounds = matches!(
-            (self.column_kind(term), target),
-            (Some(ColumnKind::Timestamp), Some(Type::Date | Type::Time))
-                | (
-                    Some(ColumnKind::Fractional),
-                    Some(Type::SmallInt | Type::Integer | Type::BigInt)
-                )
-                | (Some(ColumnKind::Integer), Some(Type::Boolean))
-        );
-        Ok(if rounds { self.classes.add(Binding::Free) } else { term })
+        let converts = self.column_kind(term).zip(target);
+        let is_kept = converts.is_none_or(|(kind, target)| keeps_values(kind, target));
+        Ok(if is_kept { term } else { self.classes.add(Binding::Free) })
     }
 
     /// Walks a window, and notes its partition keys unless it inherits those of a named window.
