@@ -29,6 +29,9 @@ use shardlab_sql_value::operator::BinaryOp;
 /// parameter is therefore still an e-mail address.
 const PASS_THROUGH_FUNCTIONS: [&str; 7] =
     ["coalesce", "greatest", "ifnull", "least", "lower", "nullif", "upper"];
+/// Built-in functions that return another value for each row.
+const VOLATILE_FUNCTIONS: [&str; 6] =
+    ["gen_random_uuid", "nextval", "rand", "random", "uuid", "uuid_generate_v4"];
 /// Built-in functions that are known not to run statements on the user's tables.
 const SESSION_FUNCTIONS: [&str; 8] = [
     "currval",
@@ -261,7 +264,7 @@ impl Walker<'_> {
     ///
     /// The function is not looked up, and is assumed to return one value for one set of arguments.
     /// The exceptions are `count`, WITHIN GROUP, window functions and the well-known functions that
-    /// return sets. An aggregate such as `sum(price)` needs no rule, since its argument is free.
+    /// return sets or are volatile. An aggregate such as `sum(price)` needs no rule, since its argument is free.
     fn call(&mut self, call: &FunctionCall) -> Result<TermId> {
         let name = call.name.text.as_str();
         if let ("unnest", [array]) = (name, &call.arguments[..]) {
@@ -274,7 +277,10 @@ impl Walker<'_> {
         }
         let depends_on_rows =
             name == "count" || call.star || call.within_group || call.over.is_some();
-        if depends_on_rows || returns_set(name) {
+        // Without a FROM clause there is only one row, as in `VALUES (nextval('s'))`.
+        let varies_by_row =
+            VOLATILE_FUNCTIONS.contains(&name) && self.scopes.iter().any(|scope| !scope.is_empty());
+        if depends_on_rows || varies_by_row || returns_set(name) {
             return Ok(self.classes.add(Binding::Free));
         }
         let result = self.computed(&arguments);
@@ -305,6 +311,8 @@ impl Walker<'_> {
                 let array = self.term(array)?;
                 let binding = match self.classes.terms[array].binding {
                     Binding::Parameter(position) => Binding::Array(position),
+                    // The length of a computed array is unknown, so two stand for several.
+                    Binding::Constant => Binding::Computed(2),
                     _ => Binding::Free,
                 };
                 Ok(self.classes.add(binding))

@@ -155,6 +155,10 @@ impl Walker<'_> {
             self.window(&window.spec)?;
         }
         let columns = self.select_list(&select.items)?;
+        // The total of a ROLLUP needs all rows, whichever groups a later filter keeps.
+        if !select.grouping_sets.is_empty() {
+            self.fence(&columns, /* exempt */ &[]);
+        }
         // A filter on a partition's key removes whole partitions, and leaves the others unchanged.
         for keys in take(&mut self.partitions) {
             self.fence(&columns, &keys);
