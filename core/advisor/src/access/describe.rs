@@ -99,7 +99,7 @@ fn column(column: &model::Column) -> Column {
         Kind::Uuid => ColumnKind::Uuid,
         _ => ColumnKind::Other,
     };
-    Column { name: column.name.clone(), kind }
+    Column { name: column.name.clone(), kind, ..Column::default() }
 }
 
 /// A table's indexes, with the primary key first and then the shortest, as advice prefers them.

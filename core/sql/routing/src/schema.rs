@@ -44,6 +44,21 @@ pub struct Table {
 pub struct Column {
     pub name: String,
     pub kind: ColumnKind,
+    pub default: ColumnDefault,
+}
+
+/// The value that a column gets if an INSERT leaves it out.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum ColumnDefault {
+    /// NULL, or a default that is not known.
+    #[default]
+    Null,
+    /// One value for all rows of a statement, such as `0` or `now()`.
+    SameValue,
+    /// A new value for each row, such as the next number of a sequence.
+    NewValue,
+    /// The column is always computed from these others.
+    Generated(Vec<usize>),
 }
 
 /// As much of a column's type as is needed to tell whether a cast converts its values.

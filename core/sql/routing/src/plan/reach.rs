@@ -10,7 +10,7 @@
 
 use super::{Keys, Reach, Router};
 use crate::shape::{Access, AccessColumn, Binding, Operation, Shape};
-use crate::{GlobalIndexes, Joins, Sharding, TableLayout};
+use crate::{ColumnDefault, GlobalIndexes, Joins, Sharding, TableLayout};
 use alloc::vec::Vec;
 
 /// The columns by which a global index can be searched.
@@ -76,8 +76,12 @@ impl<'a> Router<'a> {
             return if stays_in_place { Reach::Colocated } else { Reach::Computed };
         }
         // A default such as a sequence counts as one value, but gives each row its own key.
+        let has_varying_default = sharding.key.iter().any(|&column| {
+            let default = &self.table(access).columns[column].default;
+            matches!(default, ColumnDefault::NewValue | ColumnDefault::Generated(_))
+        });
         let generates_keys = access.inserts_several_rows
-            && self.is_key_unique(access)
+            && (has_varying_default || self.is_key_unique(access))
             && bindings().any(|binding| *binding == Binding::Constant);
         let is_one_key = bindings().all(Binding::is_one_value) && !generates_keys;
         Reach::Key(if is_one_key { Keys::One } else { Keys::Several })

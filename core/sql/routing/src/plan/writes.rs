@@ -68,14 +68,15 @@ impl Router<'_> {
 
     /// The checks that the rows to which a written row refers exist.
     fn parent_checks(&self, access: &Access) -> impl Iterator<Item = SideEffectKind> {
-        let is_set = |column: &usize| match access.operation {
-            // A reference that is left out is NULL, and needs no check.
-            Operation::Insert => !access.defaulted.contains(column),
-            _ => access.updated.contains(column),
+        let is_set = |columns: &[usize]| {
+            // A reference with a NULL refers to nothing, and needs no check.
+            let is_inserted = access.operation == Operation::Insert
+                && !columns.iter().any(|column| access.nulls.contains(column));
+            is_inserted || columns.iter().any(|column| access.updated.contains(column))
         };
         let foreign_keys = self.table(access).foreign_keys.iter();
         foreign_keys
-            .filter(move |foreign_key| foreign_key.columns.iter().any(is_set))
+            .filter(move |foreign_key| is_set(&foreign_key.columns))
             .filter(|foreign_key| {
                 *self.layout.table(foreign_key.parent) != TableLayout::Reference
                     && !self.is_local_reference(access.table, foreign_key)

@@ -44,6 +44,8 @@ pub(super) struct Term {
     is_stated: bool,
     /// Whether the term has left a subquery that no filter can enter, such as one with a LIMIT.
     pub is_fenced: bool,
+    /// Whether the term is certain to be NULL.
+    pub is_null: bool,
     /// See `Shape::predicates`.
     predicate: Option<usize>,
 }
@@ -125,6 +127,10 @@ impl Classes {
         self.push(Term { binding, parameters, ..Term::default() })
     }
 
+    pub(super) fn add_null(&mut self) -> TermId {
+        self.push(Term { binding: Binding::Constant, is_null: true, ..Term::default() })
+    }
+
     pub(super) fn add_column(&mut self, column: AccessColumn) -> TermId {
         let first_access = Some(column.access);
         self.push(Term { column: Some(column), first_access, ..Term::default() })
@@ -148,6 +154,9 @@ impl Classes {
             return *first;
         }
         let terms = || values.iter().map(|&value| &self.terms[value]);
+        if !values.is_empty() && terms().all(|term| term.is_null) {
+            return self.add_null();
+        }
         // One alternative with unknown values makes the whole list unknown.
         if terms().any(|term| matches!(term.binding, Binding::Free | Binding::Array(_))) {
             return self.add(Binding::Free);

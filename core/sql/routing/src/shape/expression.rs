@@ -14,6 +14,7 @@
 
 use super::Binding;
 use super::classes::TermId;
+use super::literals::value_of;
 use super::rewrite::parameter_position;
 use super::walker::{Parameters, Result, Walker};
 use crate::ColumnKind;
@@ -167,6 +168,9 @@ impl Walker<'_> {
 
     /// The term of a literal or a parameter. A parameter's position is also its term ID.
     fn value(&mut self, expr: &Expr) -> TermId {
+        if value_of(expr).is_some_and(Value::is_null) {
+            return self.classes.add_null();
+        }
         let parameter = match (self.parameters, &expr.kind) {
             (Parameters::Literals(literals), _) => literals.number(expr),
             (Parameters::Placeholders(count), ExprKind::Literal(Value::Text(text))) => {

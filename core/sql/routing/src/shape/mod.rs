@@ -117,6 +117,8 @@ pub struct Access {
     pub optional: Vec<usize>,
     /// Columns that an INSERT leaves to their defaults.
     pub defaulted: Vec<usize>,
+    /// Columns that are NULL in every row of an INSERT, whether by default or explicitly.
+    pub nulls: Vec<usize>,
     /// Whether an INSERT lists several rows, or takes them from a query.
     pub inserts_several_rows: bool,
     /// Whether an INSERT has ON CONFLICT with a target, or ON DUPLICATE KEY UPDATE.

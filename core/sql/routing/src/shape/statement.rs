@@ -14,6 +14,7 @@
 use super::classes::{EqualTerms, TermId};
 use super::walker::{Columns, NamedTerm, Result, Walker, column_terms, find_column, not_in_schema};
 use super::{Binding, Operation};
+use crate::ColumnDefault;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, QueryTerm};
 use shardlab_sql_syntax::statement::{
@@ -120,12 +121,15 @@ impl Walker<'_> {
             let position = targets.iter().position(|&target| target == column.term);
             let value = match position.and_then(|position| values.get(position)) {
                 Some(given) => given.term,
-                // The column gets its default, which counts as a constant.
-                None => {
-                    self.classes.mark(column.term, |access| &mut access.defaulted);
-                    self.classes.add(Binding::Constant)
+                // The values of a COPY are not part of the statement.
+                None if position.is_some() && insert.csv.is_some() => {
+                    self.classes.add(Binding::Free)
                 }
+                None => self.default_value(column.term),
             };
+            if self.classes.terms[value].is_null {
+                self.classes.mark(column.term, |access| &mut access.nulls);
+            }
             self.classes.equate(EqualTerms { left: column.term, right: value });
             new_row.push(NamedTerm { name: column.name.clone(), term: value });
         }
@@ -141,6 +145,19 @@ impl Walker<'_> {
             })?;
         }
         self.select_list(&insert.returning)
+    }
+
+    /// The term of the default that an INSERT gives to `column`, which counts as a constant.
+    fn default_value(&mut self, column: TermId) -> TermId {
+        self.classes.mark(column, |access| &mut access.defaulted);
+        let origin = self.classes.origin(column);
+        let definition =
+            origin.map(|origin| &self.schema.tables()[origin.table].columns[origin.column]);
+        if definition.is_some_and(|definition| definition.default == ColumnDefault::Null) {
+            self.classes.add_null()
+        } else {
+            self.classes.add(Binding::Constant)
+        }
     }
 
     /// Marks the columns that ON CONFLICT DO UPDATE may change.

@@ -14,7 +14,7 @@ use super::classes::{Classes, TermId};
 use super::cte::DeclaredCte;
 use super::literals::Literals;
 use super::{Access, AccessColumn, Operation, Shape};
-use crate::Schema;
+use crate::{ColumnDefault, Schema};
 use alloc::{format, string::String, vec::Vec};
 use core::mem::replace;
 use shardlab_sql_syntax::ast::{Ident, Query};
@@ -125,6 +125,9 @@ pub(crate) fn of_statement(
     walker.statement(statement)?;
     let mut shape = walker.classes.finish();
     merge_correlated_blocks(&mut shape, walker.correlations);
+    for access in &mut shape.accesses {
+        add_generated_updates(schema, access);
+    }
     if shape.accesses.is_empty()
         && matches!(parameters, Parameters::Placeholders(_))
         && let Some(name) = walker.opaque_function
@@ -132,6 +135,17 @@ pub(crate) fn of_statement(
         return Err(format!("the tables that function `{name}` uses are unknown"));
     }
     Ok(shape)
+}
+
+/// Adds the generated columns that change with the columns that an access assigns.
+fn add_generated_updates(schema: &Schema, access: &mut Access) {
+    for (position, column) in schema.tables()[access.table].columns.iter().enumerate() {
+        if let ColumnDefault::Generated(inputs) = &column.default
+            && inputs.iter().any(|input| access.updated.contains(input))
+        {
+            access.updated.push(position);
+        }
+    }
 }
 
 /// Gives the accesses of each correlated subquery the number of the block to which it refers.
