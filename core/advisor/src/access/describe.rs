@@ -112,6 +112,7 @@ fn indexes(table: &model::Table) -> Vec<Index> {
             columns: positions(table, &index.columns)?,
             is_unique: index.is_unique || index.is_primary,
             is_partial: index.predicate.is_some(),
+            ..Index::default()
         })
     });
     described.collect()

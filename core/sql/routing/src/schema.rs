@@ -77,9 +77,13 @@ pub enum ColumnKind {
 #[derive(Clone, Debug, Default)]
 pub struct Index {
     pub name: String,
-    /// Empty for an index on an expression.
+    /// The plain columns of the key; empty if it has only expressions.
     pub columns: Vec<usize>,
+    /// The further columns on which an entry depends, through an expression, INCLUDE or WHERE.
+    pub other_columns: Vec<usize>,
     pub is_unique: bool,
+    /// Whether the schema itself declares the index as global, as the engine's schemas can.
+    pub is_global: bool,
     /// Whether the index has a WHERE condition, and so omits some rows.
     pub is_partial: bool,
 }
@@ -98,6 +102,17 @@ impl Table {
         let total = self.indexes.iter().filter(|index| index.is_unique && !index.is_partial);
         let mut keys = total.map(|index| &index.columns[..]);
         keys.find(|key| !key.is_empty() && key.iter().all(|&column| is_fixed(column)))
+    }
+
+    /// Whether a global index on `columns` has an entry for every row. It does unless it is declared
+    /// as partial. The analysis does not prove that a statement implies such an index's condition.
+    pub(crate) fn indexes_all_rows(&self, columns: &[usize]) -> bool {
+        let mut declared = self
+            .indexes
+            .iter()
+            .filter(|index| index.is_global && index.columns == columns)
+            .peekable();
+        declared.peek().is_none() || declared.any(|index| !index.is_partial)
     }
 
     /// Whether at most one row matches if each column for which `is_fixed` holds has one value.

@@ -133,10 +133,18 @@ impl<'a> Router<'a> {
         access: &Access,
         sharding: &'a Sharding,
     ) -> impl Iterator<Item = SearchableIndex<'a>> + use<'a> {
-        let listed = sharding.global_indexes.iter();
-        let listed = listed.map(|columns| SearchableIndex { columns, is_selective: true });
+        let table = self.table(access);
+        let listed =
+            sharding.global_indexes.iter().filter(|columns| table.indexes_all_rows(columns));
+        let prefixes = listed.clone().filter(|columns| columns.len() > 1);
+        let searches_prefixes = self.abilities.searches_index_prefixes;
+        let prefixes = prefixes
+            .filter(move |_| searches_prefixes)
+            .map(|columns| SearchableIndex { columns: &columns[..1], is_selective: false });
+        let listed =
+            listed.map(|columns| SearchableIndex { columns, is_selective: true }).chain(prefixes);
         let are_all_global = self.abilities.global_indexes == GlobalIndexes::All;
-        let others = if are_all_global { &self.table(access).indexes[..] } else { &[] };
+        let others = if are_all_global { &table.indexes[..] } else { &[] };
         let others = others.iter().filter(|index| !index.is_partial && !index.columns.is_empty());
         let unique = others.clone().filter(|index| index.is_unique);
         listed

@@ -44,7 +44,11 @@ impl Router<'_> {
             self.is_remote(index, sharding) && !sharding.global_indexes.contains(&index.columns)
         });
         let remote = sharding.global_indexes.iter().chain(others.map(|index| &index.columns));
-        let written = remote.filter(|columns| access.writes_any(columns));
+        let written = remote.filter(|columns| {
+            let mut definitions = indexes.iter().filter(|index| index.columns == **columns);
+            access.writes_any(columns)
+                || definitions.any(|index| access.writes_any(&index.other_columns))
+        });
         let effects = written.map(|columns| {
             let is_unique =
                 indexes.iter().any(|index| index.is_unique && index.columns == *columns);
