@@ -75,6 +75,7 @@ pub(super) fn schema(source: &model::Schema) -> Schema {
                 columns: positions(table, &relation.columns)?,
                 parent,
                 parent_columns: positions(&source.tables[parent], &relation.parent_columns)?,
+                ..ForeignKey::default()
             })
         });
         Table {

@@ -208,7 +208,9 @@ impl<'a> Pricing<'a> {
                 REPLICATED_WRITE * self.model.space.profile.scatter_cost()
             }
             SideEffectKind::WriteIndex(_) | SideEffectKind::CheckUnique(_) => INDEX_WRITE,
-            SideEffectKind::CheckParent(_) | SideEffectKind::CheckChildren(_) => CONSTRAINT_CHECK,
+            SideEffectKind::CheckParent(_)
+            | SideEffectKind::CheckChildren(_)
+            | SideEffectKind::Cascade(_) => CONSTRAINT_CHECK,
             // `hazards` charges the table for a key that changes.
             SideEffectKind::MoveRow => 0.0,
         }

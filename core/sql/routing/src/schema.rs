@@ -5,7 +5,7 @@
 
 use crate::shape::{self, Literals, Parameters, Shape, parse_template};
 use alloc::{collections::BTreeMap, string::String, vec, vec::Vec};
-use shardlab_sql_syntax::statement::{CreateView, Statement};
+use shardlab_sql_syntax::statement::{CreateView, ReferentialAction, Statement};
 
 /// A name may have this prefix, which tells a table or view from a CTE of the same name.
 pub(crate) const DEFAULT_SCHEMA_PREFIX: &str = "public.";
@@ -94,6 +94,8 @@ pub struct ForeignKey {
     pub columns: Vec<usize>,
     pub parent: usize,
     pub parent_columns: Vec<usize>,
+    pub on_delete: ReferentialAction,
+    pub on_update: ReferentialAction,
 }
 
 impl Table {

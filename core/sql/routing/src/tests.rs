@@ -22,7 +22,7 @@ fn unique(columns: &[usize]) -> Index {
 }
 
 fn reference(column: usize, parent: usize) -> ForeignKey {
-    ForeignKey { columns: vec![column], parent, parent_columns: vec![0] }
+    ForeignKey { columns: vec![column], parent, parent_columns: vec![0], ..ForeignKey::default() }
 }
 
 fn sharded(group: usize) -> Sharding {

@@ -86,7 +86,9 @@ impl Transaction {
                     self.used.has_every_shard = true;
                     self.written.has_every_shard = true;
                 }
-                SideEffectKind::CheckParent(_) | SideEffectKind::CheckChildren(_) => {
+                SideEffectKind::CheckParent(_)
+                | SideEffectKind::CheckChildren(_)
+                | SideEffectKind::Cascade(_) => {
                     self.used.others += 1;
                 }
                 SideEffectKind::MoveRow

@@ -103,6 +103,16 @@ impl Explainer<'_> {
                 ),
                 self.foreign_key_remedy(),
             ),
+            SideEffectKind::Cascade(child) => (
+                format!(
+                    "The write cascades to {}, and changing those rows involves other shards.",
+                    other(child)
+                ),
+                format!(
+                    "Put the shard key in the keys and indexes of {} and of its children.",
+                    other(child)
+                ),
+            ),
         };
         Finding { route: effect.kind.route(), problem, change }
     }

@@ -101,6 +101,8 @@ pub enum SideEffectKind {
     CheckParent(usize),
     /// The rows of this child table that refer to the row must be found.
     CheckChildren(usize),
+    /// A referential action changes local rows of this child table, and that involves other shards.
+    Cascade(usize),
 }
 
 /// A reason for which the target does not run a statement.
@@ -145,9 +147,10 @@ impl SideEffectKind {
             Self::WriteCopies => Route::EveryCopy,
             Self::MoveRow => Route::SeveralKeys,
             Self::WriteIndex(_) => Route::IndexLookup,
-            Self::CheckUnique(_) | Self::CheckParent(_) | Self::CheckChildren(_) => {
-                Route::ConstraintCheck
-            }
+            Self::CheckUnique(_)
+            | Self::CheckParent(_)
+            | Self::CheckChildren(_)
+            | Self::Cascade(_) => Route::ConstraintCheck,
         }
     }
 }

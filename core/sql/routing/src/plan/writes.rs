@@ -11,6 +11,14 @@ use super::{Router, SideEffect, SideEffectKind};
 use crate::shape::{Access, Operation, Shape};
 use crate::{ForeignKey, GlobalIndexes, Index, KeyUpdates, Sharding, TableLayout};
 use alloc::vec::Vec;
+use shardlab_sql_syntax::statement::ReferentialAction;
+
+/// Whether the access deletes or changes a key to which `foreign_key` refers.
+fn removes_key(access: &Access, foreign_key: &ForeignKey) -> bool {
+    let changes_key =
+        foreign_key.parent_columns.iter().any(|column| access.updated.contains(column));
+    foreign_key.parent == access.table && (access.operation == Operation::Delete || changes_key)
+}
 
 impl Router<'_> {
     pub(super) fn side_effects(&self, shape: &Shape) -> Vec<SideEffect> {
@@ -19,21 +27,72 @@ impl Router<'_> {
             if access.operation == Operation::Read {
                 continue;
             }
-            let mut kinds = match self.layout.table(access.table) {
-                TableLayout::Unsharded => Vec::new(),
-                TableLayout::Reference => [SideEffectKind::WriteCopies].into(),
-                TableLayout::Sharded(sharding) => self.index_writes(access, sharding),
-            };
-            if self.abilities.key_updates == KeyUpdates::Move && self.assigns_key(access) {
-                kinds.push(SideEffectKind::MoveRow);
-            }
+            let mut kinds = self.direct_effects(access);
             if self.abilities.checks_constraints_across_shards {
-                kinds.extend(self.parent_checks(access));
-                kinds.extend(self.child_checks(access));
+                kinds.extend(self.cascades(access));
             }
             effects.extend(kinds.into_iter().map(|kind| SideEffect { access: position, kind }));
         }
         effects
+    }
+
+    /// The effects of writing the access's own rows.
+    fn direct_effects(&self, access: &Access) -> Vec<SideEffectKind> {
+        let mut kinds = match self.layout.table(access.table) {
+            TableLayout::Unsharded => Vec::new(),
+            TableLayout::Reference => [SideEffectKind::WriteCopies].into(),
+            TableLayout::Sharded(sharding) => self.index_writes(access, sharding),
+        };
+        if self.abilities.key_updates == KeyUpdates::Move && self.assigns_key(access) {
+            kinds.push(SideEffectKind::MoveRow);
+        }
+        if self.abilities.checks_constraints_across_shards {
+            kinds.extend(self.parent_checks(access));
+            kinds.extend(self.child_checks(access));
+        }
+        kinds
+    }
+
+    /// One effect for each table that the write reaches through local referential actions, and
+    /// whose own write then has an effect. Each table is followed once for each operation, which
+    /// ends any cycle.
+    fn cascades(&self, access: &Access) -> Vec<SideEffectKind> {
+        let mut effects = Vec::new();
+        let mut visited = Vec::new();
+        let mut pending = self.local_actions(access);
+        while let Some(write) = pending.pop() {
+            if visited.contains(&(write.table, write.operation)) {
+                continue;
+            }
+            visited.push((write.table, write.operation));
+            if self.direct_effects(&write).is_empty() {
+                pending.extend(self.local_actions(&write));
+            } else {
+                effects.push(SideEffectKind::Cascade(write.table));
+            }
+        }
+        effects
+    }
+
+    /// The writes that ON DELETE and ON UPDATE perform on the shard of the access's rows.
+    fn local_actions(&self, access: &Access) -> Vec<Access> {
+        let is_delete = access.operation == Operation::Delete;
+        let mut writes = Vec::new();
+        for &table in self.schema.children(access.table) {
+            let foreign_keys = self.schema.tables()[table].foreign_keys.iter();
+            for foreign_key in foreign_keys.filter(|foreign_key| removes_key(access, foreign_key)) {
+                let action = if is_delete { foreign_key.on_delete } else { foreign_key.on_update };
+                let (operation, updated) = match action {
+                    ReferentialAction::NoAction | ReferentialAction::Restrict => continue,
+                    ReferentialAction::Cascade if is_delete => (Operation::Delete, Vec::new()),
+                    _ => (Operation::Update, foreign_key.columns.clone()),
+                };
+                if self.is_local_reference(table, foreign_key) {
+                    writes.push(Access { table, operation, updated, ..Access::default() });
+                }
+            }
+        }
+        writes
     }
 
     /// One effect for each index whose entries are not on the shards of their rows, if the write
@@ -90,17 +149,11 @@ impl Router<'_> {
 
     /// The searches for the rows that refer to a deleted row, or to a key that changes.
     fn child_checks(&self, access: &Access) -> impl Iterator<Item = SideEffectKind> {
-        let is_affected = |foreign_key: &ForeignKey| {
-            let changes_key =
-                foreign_key.parent_columns.iter().any(|column| access.updated.contains(column));
-            foreign_key.parent == access.table
-                && (access.operation == Operation::Delete || changes_key)
-        };
         let children = self.schema.children(access.table).iter().copied();
         let checked = children.filter(move |&child| {
             let mut foreign_keys = self.schema.tables()[child].foreign_keys.iter();
             foreign_keys.any(|foreign_key| {
-                is_affected(foreign_key) && !self.is_local_reference(child, foreign_key)
+                removes_key(access, foreign_key) && !self.is_local_reference(child, foreign_key)
             })
         });
         checked.map(SideEffectKind::CheckChildren)
