@@ -58,6 +58,7 @@ fn layout(table: &model::Table, placed: &TableDesign, group: usize) -> Option<Ta
                 key: positions(table, &placed.key).filter(|key| !key.is_empty())?,
                 group,
                 is_ordered: false,
+                partition_columns: 0,
                 is_backfilled: placed.placement == Placement::Backfill,
                 global_indexes: indexed.into_iter().map(|column| [column].into()).collect(),
             })

@@ -106,6 +106,7 @@ pub(super) fn list(
                     key: key.columns.clone(),
                     group: key.group,
                     is_ordered: false,
+                    partition_columns: 0,
                     is_backfilled: key.backfill.is_some(),
                     global_indexes: indexes.iter().map(|&column| vec![column]).collect(),
                 }),

@@ -36,6 +36,9 @@ pub struct Sharding {
     pub group: usize,
     /// Whether shards hold ranges of the key, so that bounds on its first column exclude some.
     pub is_ordered: bool,
+    /// The number of leading key columns that choose a group of shards, among which the other
+    /// columns choose one. Zero if the key has only one level.
+    pub partition_columns: usize,
     /// Whether a backfill adds the key, so that the application must learn to insert it.
     pub is_backfilled: bool,
     /// The columns of each global index.

@@ -48,6 +48,14 @@ impl Explainer<'_> {
                 format!("The listed values of {table}.{key} can be on different shards."),
                 list_remedy(access).into(),
             ),
+            Reach::Range
+                if self.router.sharding(access).is_some_and(|key| key.partition_columns > 0) =>
+            {
+                (
+                    format!("A part of the key {table}.{key} leaves several shards."),
+                    format!("Use {filter} where the whole key is known."),
+                )
+            }
             Reach::Range => (
                 format!("A range of {table}.{key} can span several shards."),
                 "Keep the range narrow.".into(),

@@ -57,7 +57,7 @@ pub enum Reach {
     FirstShard,
     /// The statement gives the shard key.
     Key(Keys),
-    /// The statement bounds an ordered shard key.
+    /// The statement bounds an ordered shard key, or gives one level of a key that has two.
     Range,
     /// A global index, which starts with `column`, names the shards.
     Index { column: usize, keys: Keys },

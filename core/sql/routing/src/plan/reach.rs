@@ -58,6 +58,7 @@ impl<'a> Router<'a> {
         match index_reach {
             Some(reach) if self.abilities.global_indexes != GlobalIndexes::LookupTables => reach,
             _ if self.bounds_key(shape, access, sharding) => Reach::Range,
+            _ if self.gives_one_level(shape, access, sharding) => Reach::Range,
             Some(Reach::Index { column, .. }) => Reach::EveryShard { lookup_column: Some(column) },
             _ => Reach::EveryShard { lookup_column: None },
         }
@@ -124,6 +125,13 @@ impl<'a> Router<'a> {
             access.bounded.contains(&column) || self.knows_value(shape, access, column)
         };
         sharding.is_ordered && sharding.key.first().is_some_and(is_bounded)
+    }
+
+    /// Whether the key has two levels, and the statement gives the columns of one of them.
+    fn gives_one_level(&self, shape: &Shape, access: &Access, sharding: &Sharding) -> bool {
+        let (outer, inner) = sharding.key.split_at(sharding.partition_columns);
+        let is_given = |columns| self.given_values(shape, access, columns).is_some();
+        !outer.is_empty() && (is_given(outer) || is_given(inner))
     }
 
     /// The design's global indexes, and on some targets every other index too. Those are ordered,
