@@ -15,7 +15,7 @@
 
 use crate::shape::{Access, Operation, Shape};
 use crate::values::key_hashes;
-use crate::{Keys, Plan, Reach, Router, SideEffectKind};
+use crate::{ColumnDefault, Keys, Plan, Reach, Router, SideEffectKind};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{string::String, vec::Vec};
 
@@ -57,6 +57,9 @@ struct GroupKeys {
     known: BTreeSet<u64>,
     /// The number of keys that the database has generated.
     generated: usize,
+    /// The tables that generate their own keys. The IDs of two such tables have nothing to do with
+    /// each other, even if the tables are co-located because they are hashed alike.
+    generating_tables: BTreeSet<usize>,
 }
 
 /// One access of one call.
@@ -122,7 +125,9 @@ impl Transaction {
 
 impl Places {
     fn count(&self) -> Option<usize> {
-        let keys = self.groups.values().map(|keys| keys.known.len().max(keys.generated).max(1));
+        let keys = self.groups.values().map(|keys| {
+            keys.known.len().max(keys.generated).max(keys.generating_tables.len()).max(1)
+        });
         let count = keys.sum::<usize>() + usize::from(self.has_first_shard) + self.others;
         (!self.has_every_shard).then_some(count)
     }
@@ -134,6 +139,9 @@ impl Places {
             return;
         };
         let keys = self.groups.entry(group).or_default();
+        if matches!(used.reach, Reach::Key(_)) && used.has_own_ids() {
+            keys.generating_tables.insert(used.access.table);
+        }
         let hashes = used.key_hashes();
         match used.reach {
             Reach::EveryShard { .. } => self.has_every_shard = true,
@@ -163,6 +171,12 @@ impl Use<'_> {
         let classes = self.key().iter().map(|&column| self.access.class_of(column));
         let classes: Option<Vec<usize>> = classes.collect();
         classes.map_or_else(Vec::new, |classes| key_hashes(self.shape, &classes, self.arguments))
+    }
+
+    /// Whether the shard key is an ID that the table generates, such as a serial primary key.
+    fn has_own_ids(&self) -> bool {
+        let columns = &self.router.table(self.access).columns;
+        matches!(self.key(), &[column] if columns[column].default == ColumnDefault::NewValue)
     }
 
     /// Whether the access inserts a row with a key that no other row of its table has.
