@@ -23,7 +23,9 @@ use super::weights::{
     REPLICATED_WRITE,
 };
 use alloc::vec::Vec;
-use shardlab_routing::{Keys, Layout, Plan, Reach, Refusal, Router, SideEffectKind, TableLayout};
+use shardlab_routing::{
+    Keys, Layout, Plan, Reach, Refusal, Router, SideEffectKind, Step, TableLayout,
+};
 
 /// A state of the search, as the routing analysis sees it.
 pub(super) struct StateLayout<'a> {
@@ -134,7 +136,10 @@ impl<'a> Pricing<'a> {
         let mut fanout = Fanout::EMPTY;
         for (access, step) in self.plan.steps.iter().enumerate() {
             // The accesses of one site need the same shards, unless one of them cannot be pruned.
-            if step.site == Some(access) || step.reach.is_scatter() {
+            let adds_shards =
+                |other: &Step| other.site == step.site && other.reach != Reach::Colocated;
+            let is_first_of_site = !self.plan.steps[..access].iter().any(adds_shards);
+            if is_first_of_site || step.reach.is_scatter() {
                 fanout = fanout.and(self.access_fanout(access));
             }
         }
@@ -193,11 +198,12 @@ impl<'a> Pricing<'a> {
         };
         let moved_inputs = (1..visits.len()).filter(is_new_site).count();
         // A repair that brings the statement to one shard also ends its refusal. The other refusals
-        // are not priced here: no key avoids that of an upsert, and `hazards` covers key updates.
+        // are not priced here: no key avoids that of an upsert or of a grouping, and `hazards` covers
+        // key updates.
         let is_refused = self.plan.refusals.iter().any(|refusal| match refusal {
             Refusal::Join { .. } => moved_inputs > 0,
             Refusal::KeylessWrite { .. } | Refusal::Lock => extra_cost > 0.0,
-            Refusal::KeyUpdate { .. } | Refusal::Upsert { .. } => false,
+            Refusal::KeyUpdate { .. } | Refusal::Upsert { .. } | Refusal::Grouping { .. } => false,
         });
         1.0 + extra_cost + DISTRIBUTED_JOIN * moved_inputs as f64 + REFUSAL * f64::from(is_refused)
     }

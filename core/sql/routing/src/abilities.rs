@@ -37,13 +37,16 @@ pub struct Abilities {
     pub locks_across_shards: bool,
     /// Whether an INSERT may name a conflict target, other than on a reference table.
     pub has_upserts: bool,
+    /// Whether a query that groups by a primary key may use the table's other columns, other than
+    /// on a reference table.
+    pub groups_by_primary_key: bool,
 }
 
 /// The way in which a target joins rows that may be on different shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Joins {
-    /// Each table is read by its own filters, and the coordinator joins the results. The planner
-    /// carries a single value across a join, but not a list, and nothing into a scalar subquery.
+    /// Each table is read by its own filters, and the coordinator joins the results. Only the
+    /// constants that PostgreSQL's planner propagates to a table count as its filters.
     OnCoordinator,
     /// Only co-located tables can be joined, and only on their shard keys.
     ColocatedOnly,
@@ -97,6 +100,7 @@ impl Abilities {
         scatters_writes: true,
         locks_across_shards: true,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// PostgreSQL with hash partitions on other servers.
@@ -115,6 +119,7 @@ impl Abilities {
         scatters_writes: true,
         locks_across_shards: true,
         has_upserts: false,
+        groups_by_primary_key: false,
     };
 
     /// Citus, with `citus.enable_repartition_joins` off.
@@ -133,6 +138,7 @@ impl Abilities {
         scatters_writes: true,
         locks_across_shards: false,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// Vitess, whose global indexes are lookup vindexes.
@@ -151,6 +157,7 @@ impl Abilities {
         scatters_writes: true,
         locks_across_shards: true,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// CockroachDB, which places the ranges of each table and index independently. A reference
@@ -170,6 +177,7 @@ impl Abilities {
         scatters_writes: true,
         locks_across_shards: true,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// MongoDB, which balances each collection independently.
@@ -188,6 +196,7 @@ impl Abilities {
         scatters_writes: true,
         locks_across_shards: true,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// Cassandra. Equal keys in one keyspace have the same replicas, but no request can use that:
@@ -207,6 +216,7 @@ impl Abilities {
         scatters_writes: false,
         locks_across_shards: true,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// DynamoDB, with one DynamoDB table for each table of the schema.
@@ -225,6 +235,7 @@ impl Abilities {
         scatters_writes: false,
         locks_across_shards: true,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// Whether the rows of one table can supply the keys of another.

@@ -176,6 +176,7 @@ impl Schema {
             self,
             &parsed.statement,
             Parameters::Placeholders(parsed.parameter_count),
+            &parsed.materialization_hints,
         )
     }
 
@@ -183,7 +184,12 @@ impl Schema {
     /// parameter counts as a parameter of the shape.
     pub fn analyze_parsed(&self, statement: &Statement) -> Result<ParsedCall, String> {
         let literals = Literals::of(statement);
-        let shape = shape::of_statement(self, statement, Parameters::Literals(&literals))?;
+        let shape = shape::of_statement(
+            self,
+            statement,
+            Parameters::Literals(&literals),
+            /* materialization_hints */ &BTreeMap::new(),
+        )?;
         Ok(ParsedCall { shape, arguments: literals.arguments() })
     }
 

@@ -96,6 +96,31 @@ const ROUTES: &str = "
     sca sca ref sca sca  select * from products p where not exists (select 1 from orders where product_id = p.id and customer_id = $1)
     sca sca sca sca sca  select * from settings s join products p on p.id = s.value
     sca sca ref sca sca  select * from orders where total > $1 for update
+    one one one one sev  select * from customers c left join orders o on o.customer_id = c.id where o.customer_id = $1
+    one one one one sev  select * from orders o right join customers c on o.customer_id = c.id where c.id = $1
+    one one one one sev  select * from customers c full join orders o on o.customer_id = c.id where c.id = $1
+    sca sca sca sca sca  select * from customers c left join orders o on o.customer_id = c.id and c.id = $1
+    one sca one one one  select * from customers where id is not distinct from $1
+    one sca one one one  select * from customers where id = current_setting($1)::int
+    one one one one one  select * from customers where id = abs($1 + $2)
+    one sca one one one  select * from customers where id = (select $1)
+    sev sca sev sev sev  select * from customers where id in (select unnest($1))
+    one one one one one  select * from (select customer_id k from orders group by 1) s where k = $1
+    one sca one one sev  select * from (select customer_id k from orders where customer_id = $1 group by 1) s join customers on id = k
+    one sca one one sev  select * from customers c, lateral (select count(*) from orders where customer_id = c.id) s where id = $1
+    one one one one sev  select * from customers c where id = $1 and exists (select 1 from orders where customer_id = c.id limit 1)
+    one sca one one sev  select * from customers c where id = $1 and (name = $2 or exists (select 1 from orders where customer_id = c.id))
+    one sca one one sev  select * from customers c where id = $1 and name in (select total from orders where customer_id = c.id)
+    one one one one sev  with o as (select * from orders) select * from customers c left join o on customer_id = c.id where c.id = $1
+    one sca one one one  with o as materialized (select * from orders) select * from o where customer_id = $1
+    one sca one one one  with o as (select * from orders) select * from o a join o b using (customer_id) where customer_id = $1
+    one one one one one  with o as not materialized (select * from orders) select * from o a join o b using (customer_id) where customer_id = $1
+    one one one one one  with unused as (select * from orders) select * from countries
+    one one one one sev  select * from (select id from customers union select customer_id from orders) s where id = $1
+    one sca one one sev  select * from (select id from customers except select customer_id from orders) s where id = $1
+    one ref one one one  select name, count(*) from customers where id = $1 group by id
+    one one one one one  select name, max(email) from customers where id = $1 group by id, 1
+    one one one one one  select name from countries group by code
     sev sev sev sev sev  select * from events where at > $1
     sca sca sca sca sca  select * from events where at > $1 or kind = $2
     one one one one one  insert into products values ($1, $2)
@@ -105,6 +130,7 @@ const ROUTES: &str = "
     con one one one one  insert into orders values ($1, $2, $3, $4)
     con con con con con  insert into customers values ($1, $2, $3)
     one one one one one  update customers set name = $2 where id = $1
+    con con con ref ref  update customers set id = $2 where id = $1
     ind ind ind ind ind  delete from customers where id = $1
     con one one one one  delete from products where id = $1
     sca sca sca sca ref  update orders set total = $2 where id = $1

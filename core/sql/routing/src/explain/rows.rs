@@ -90,7 +90,23 @@ impl Explainer<'_> {
         let key_columns = self.key_columns(access);
         let is_implied =
             !key_columns.is_empty() && key_columns.iter().all(|&column| self.gives(access, column));
-        if is_implied {
+        let is_stated =
+            |&column: &usize| access.constants.iter().any(|constant| constant.column == column);
+        if is_implied && key_columns.iter().all(is_stated) {
+            let problem = format!(
+                "{target} does not combine a list with the other columns of the key {}, and asks \
+                 every shard.",
+                self.qualified_key(access)
+            );
+            (problem, "Run it once for each key, or join those statements by UNION ALL.".into())
+        } else if is_implied && !self.is_key_joined(access) {
+            let problem = format!(
+                "The condition on {} has a form that {target} cannot evaluate while it plans, so \
+                 it asks every shard.",
+                self.qualified_key(access)
+            );
+            (problem, format!("Put {filter} next to the table, with a plain parameter."))
+        } else if is_implied {
             let problem = format!(
                 "The values of {} follow from a join or a subquery, but {target} does not infer \
                  them, and asks every shard.",
@@ -108,6 +124,12 @@ impl Explainer<'_> {
         } else {
             (problem, self.scatter_remedy(access))
         }
+    }
+
+    /// Whether the shard key of an access is equated with columns of another one.
+    fn is_key_joined(&self, access: &Access) -> bool {
+        let mut others = self.shape.accesses.iter().filter(|other| !core::ptr::eq(*other, access));
+        others.any(|other| self.is_key_joined_with(access, other))
     }
 
     fn gives(&self, access: &Access, column: usize) -> bool {

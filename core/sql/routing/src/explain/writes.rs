@@ -48,6 +48,14 @@ impl Explainer<'_> {
                 "Use ON CONFLICT DO NOTHING without a target, followed by an UPDATE if needed."
                     .into(),
             ),
+            Refusal::Grouping { access } => (
+                format!(
+                    "Grouping by the primary key of {} does not cover its other columns, because \
+                     {target} cannot see the primary keys of the shards.",
+                    self.name(&accesses[access])
+                ),
+                "List every column that the query uses outside an aggregate in GROUP BY.".into(),
+            ),
             Refusal::Lock => (
                 format!("{target} locks rows only in a query that needs one shard."),
                 "Lock the rows of one shard key at a time.".into(),

@@ -116,6 +116,8 @@ pub enum Refusal {
     KeylessWrite { access: usize },
     /// The access is an INSERT with a conflict target.
     Upsert { access: usize },
+    /// The query groups by the access's primary key, and uses its other columns ungrouped.
+    Grouping { access: usize },
     /// The statement locks rows on several shards.
     Lock,
 }
@@ -258,7 +260,8 @@ impl<'a> Router<'a> {
     }
 
     /// Whether an UPDATE or an upsert may change the access's shard key.
-    pub(crate) fn assigns_key(&self, access: &Access) -> bool {
+    #[must_use]
+    pub fn assigns_key(&self, access: &Access) -> bool {
         let key = self.sharding(access).map_or(&[][..], |sharding| &sharding.key);
         access.updated.iter().any(|column| key.contains(column))
     }

@@ -91,38 +91,45 @@ impl<'a> Router<'a> {
     /// The number of values that the target knows for `columns` before it reads any row; `None` if
     /// it lacks a value for one of them.
     fn given_values(&self, shape: &Shape, access: &Access, columns: &[usize]) -> Option<Keys> {
-        let is_given = |&column: &usize| self.knows_value(shape, access, column);
-        let is_one_value = |&column: &usize| shape.binding(access, column).is_one_value();
-        let keys = if columns.iter().all(is_one_value) { Keys::One } else { Keys::Several };
-        (!columns.is_empty() && columns.iter().all(is_given)).then_some(keys)
+        let classes = self.given_classes(shape, access, columns)?;
+        let is_one_value = |&class: &usize| shape.classes[class].is_one_value();
+        if classes.iter().all(is_one_value) {
+            return Some(Keys::One);
+        }
+        // PostgreSQL hashes a composite key only if each alternative names all of its columns, as in
+        // `(a, b) IN (…)`. It does not combine `a = $1` with the items of `b IN (…)`.
+        let lists_whole_keys = classes.iter().all(|class| {
+            !is_one_value(class) && shape.predicates[*class] == shape.predicates[classes[0]]
+        });
+        (lists_whole_keys || self.abilities.joins != Joins::OnCoordinator).then_some(Keys::Several)
     }
 
-    /// Whether the target's planner sees that the statement gives a column.
-    fn knows_value(&self, shape: &Shape, access: &Access, column: usize) -> bool {
-        let Some(class) = access.class_of(column) else { return false };
-        let binding = &shape.classes[class];
-        if *binding == Binding::Free {
-            return false;
+    /// For each of `columns`, the class from which the target takes its values before it reads any
+    /// row. `None` if it lacks a value for one of them, or if there are no columns.
+    #[must_use]
+    pub fn given_classes(
+        &self,
+        shape: &Shape,
+        access: &Access,
+        columns: &[usize],
+    ) -> Option<Vec<usize>> {
+        let classes = columns.iter().map(|&column| self.given_class(shape, access, column));
+        classes.collect::<Option<Vec<_>>>().filter(|classes| !classes.is_empty())
+    }
+
+    /// The class of a column's values, if the target's planner sees that the statement gives any.
+    fn given_class(&self, shape: &Shape, access: &Access, column: usize) -> Option<usize> {
+        if self.abilities.joins == Joins::OnCoordinator && access.operation != Operation::Insert {
+            let constant = access.constants.iter().find(|constant| constant.column == column)?;
+            return Some(constant.class);
         }
-        if self.abilities.joins != Joins::OnCoordinator {
-            return true;
-        }
-        if !binding.is_one_value() {
-            // A list in FROM, such as `unnest($1)`, has no predicate, and is joined like a table.
-            return access.stated.contains(&column) && shape.predicates[class].is_some();
-        }
-        let states_class = |other: &Access| {
-            other.stated.iter().any(|&stated| other.class_of(stated) == Some(class))
-        };
-        let mut neighbors = shape.accesses.iter();
-        neighbors
-            .any(|other| other.scalar_subquery == access.scalar_subquery && states_class(other))
+        access.class_of(column).filter(|&class| shape.classes[class] != Binding::Free)
     }
 
     /// Whether the shards hold ranges, and the statement restricts the first column of the key.
     fn bounds_key(&self, shape: &Shape, access: &Access, sharding: &Sharding) -> bool {
         let is_bounded = |&column: &usize| {
-            access.bounded.contains(&column) || self.knows_value(shape, access, column)
+            access.bounded.contains(&column) || self.given_class(shape, access, column).is_some()
         };
         sharding.is_ordered && sharding.key.first().is_some_and(is_bounded)
     }

@@ -28,6 +28,12 @@ impl Router<'_> {
             if access.is_upsert && step.reach != Reach::AnyShard && !abilities.has_upserts {
                 refusals.push(Refusal::Upsert { access: position });
             }
+            if access.is_grouped_by_key
+                && step.reach != Reach::AnyShard
+                && !abilities.groups_by_primary_key
+            {
+                refusals.push(Refusal::Grouping { access: position });
+            }
         }
         let spans_shards = plan.route_of_rows() != Route::OneShard;
         if shape.locks_rows && spans_shards && !abilities.locks_across_shards {

@@ -103,9 +103,11 @@ impl Router<'_> {
             self.is_remote(index, sharding) && !sharding.global_indexes.contains(&index.columns)
         });
         let remote = sharding.global_indexes.iter().chain(others.map(|index| &index.columns));
+        let changes_entries = self.changes_row_address(access, sharding);
         let written = remote.filter(|columns| {
             let mut definitions = indexes.iter().filter(|index| index.columns == **columns);
-            access.writes_any(columns)
+            changes_entries
+                || access.writes_any(columns)
                 || definitions.any(|index| access.writes_any(&index.other_columns))
         });
         let effects = written.map(|columns| {
@@ -118,6 +120,14 @@ impl Router<'_> {
             }
         });
         effects.collect()
+    }
+
+    /// Whether a write assigns the columns by which the entries of a lookup table point to their row.
+    /// These are the shard key and the primary key, which is taken to be the first unique key.
+    fn changes_row_address(&self, access: &Access, sharding: &Sharding) -> bool {
+        let primary_key = self.table(access).unique_key(|_| true).unwrap_or_default();
+        self.abilities.global_indexes == GlobalIndexes::LookupTables
+            && (access.writes_any(&sharding.key) || access.writes_any(primary_key))
     }
 
     /// Whether an index of the schema spans shards, although the design does not call it global.

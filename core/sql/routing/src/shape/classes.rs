@@ -17,6 +17,7 @@
 //!
 //! The crate root defines *access* and *class*, and the parent module defines *term*.
 
+use super::propagation::{Node, Propagation};
 use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, JoinFilter, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::mem::take;
@@ -40,8 +41,8 @@ pub(super) struct Term {
     first_access: Option<usize>,
     /// Whether the term took part in a merge. Only such columns appear in `Access::equalities`.
     is_equated: bool,
-    /// Whether a condition compares the term with values directly; see `Access::stated`.
-    is_stated: bool,
+    /// See `Shape::inexact_lists`.
+    is_inexact: bool,
     /// Whether the term has left a subquery that no filter can enter, such as one with a LIMIT.
     pub is_fenced: bool,
     /// Whether the term is certain to be NULL.
@@ -55,6 +56,22 @@ pub(super) struct Term {
 pub(super) struct EqualTerms {
     pub left: TermId,
     pub right: TermId,
+    /// Whether the condition has a form that a planner does not use to skip partitions, such as IS
+    /// NOT DISTINCT FROM.
+    pub is_opaque: bool,
+}
+
+impl EqualTerms {
+    pub(super) fn new(left: TermId, right: TermId) -> Self {
+        Self { left, right, is_opaque: false }
+    }
+}
+
+/// One direction of an equality between two columns in the condition of an outer join.
+struct OuterJoinKey {
+    column: Node,
+    partner: TermId,
+    partner_node: Node,
 }
 
 /// An equality that has been recorded but not yet merged.
@@ -90,7 +107,10 @@ pub(super) struct Classes {
     /// The first access that the current condition may filter. Earlier accesses are outside the
     /// current outer join or subquery.
     pub first_filtered: usize,
+    pub propagation: Propagation,
     equalities: Vec<PendingEquality>,
+    /// By column, the equalities of outer joins through which no value has passed yet.
+    outer_join_keys: BTreeMap<TermId, Vec<OuterJoinKey>>,
     assignments: Vec<Assignment>,
     set_outputs: Vec<SetOutput>,
 }
@@ -133,7 +153,9 @@ impl Classes {
 
     pub(super) fn add_column(&mut self, column: AccessColumn) -> TermId {
         let first_access = Some(column.access);
-        self.push(Term { column: Some(column), first_access, ..Term::default() })
+        let term = self.push(Term { column: Some(column), first_access, ..Term::default() });
+        self.propagation.add_column(term);
+        term
     }
 
     fn push(&mut self, term: Term) -> TermId {
@@ -169,7 +191,15 @@ impl Classes {
             parameters.sort_unstable();
             parameters.dedup();
         }
-        self.add(if parameters.is_empty() { Binding::Constant } else { Binding::List(parameters) })
+        if parameters.is_empty() {
+            return self.add(Binding::Constant);
+        }
+        let is_inexact = terms().any(|term| {
+            term.is_inexact || matches!(term.binding, Binding::Constant | Binding::Computed(_))
+        });
+        let list = self.add(Binding::List(parameters));
+        self.terms[list].is_inexact = is_inexact;
+        list
     }
 
     /// Like `add_alternatives`, but counts the constants. The rows of an INSERT often repeat one
@@ -184,7 +214,15 @@ impl Classes {
             let total = counts.fold(0, usize::saturating_add);
             self.terms[term].binding = Binding::Computed(total);
         }
+        self.fold(values, term);
         term
+    }
+
+    /// Lets the planner compute `result` if it can compute all `operands`, and if it has a value.
+    pub(super) fn fold(&mut self, operands: &[TermId], result: TermId) {
+        if self.terms[result].binding != Binding::Free {
+            self.propagation.fold(operands, result);
+        }
     }
 
     /// Returns a term for an output column of a set operation, given that column's term in each
@@ -227,6 +265,56 @@ impl Classes {
     /// Records an equality. The classes are not merged until `finish`.
     pub(super) fn equate(&mut self, terms: EqualTerms) {
         self.associate(terms.left, terms.right);
+        self.postpone_merge(terms);
+        for (source, target) in [(terms.left, terms.right), (terms.right, terms.left)] {
+            if terms.is_opaque || !self.is_filtered(target) {
+                continue;
+            }
+            let propagation = &mut self.propagation;
+            propagation.add_equality(propagation.node(source), propagation.node(target));
+            if self.terms[source].binding.is_one_value() {
+                self.pass_through_outer_joins(target, source);
+            }
+        }
+    }
+
+    /// Whether the term stands for columns that the current condition may filter.
+    fn is_filtered(&self, term: TermId) -> bool {
+        let term = &self.terms[term];
+        !term.is_fenced && term.first_access.is_some_and(|access| access >= self.first_filtered)
+    }
+
+    /// Notes an equality of an outer join, which has also been recorded with `equate`.
+    pub(super) fn add_outer_join_key(&mut self, terms: EqualTerms) {
+        for (column, partner) in [(terms.left, terms.right), (terms.right, terms.left)] {
+            if !terms.is_opaque && self.terms[partner].first_access.is_some() {
+                let [node, partner_node] =
+                    [column, partner].map(|term| self.propagation.node(term));
+                let key = OuterJoinKey { column: node, partner, partner_node };
+                self.outer_join_keys.entry(column).or_default().push(key);
+            }
+        }
+    }
+
+    /// Gives the value of `column` to the columns with which an outer join equates it.
+    ///
+    /// In `a LEFT JOIN b ON a.k = b.k WHERE b.k = $1`, the filter discards every row that lacks a
+    /// partner in `b`, so only the rows with `a.k = $1` matter. The same holds for either side of
+    /// any outer join.
+    fn pass_through_outer_joins(&mut self, column: TermId, value: TermId) {
+        let mut pending = vec![column];
+        while let Some(column) = pending.pop() {
+            for key in self.outer_join_keys.remove(&column).unwrap_or_default() {
+                if self.is_filtered(key.partner) {
+                    self.postpone_merge(EqualTerms::new(key.partner, value));
+                    self.propagation.add_equality(key.column, key.partner_node);
+                    pending.push(key.partner);
+                }
+            }
+        }
+    }
+
+    fn postpone_merge(&mut self, terms: EqualTerms) {
         let sides = [terms.left, terms.right].into_iter();
         let fenced = sides.filter(|&term| self.terms[term].is_fenced).collect();
         self.equalities.push(PendingEquality {
@@ -295,7 +383,8 @@ impl Classes {
                 self.mark(column, |access| &mut access.updated);
             }
         }
-        self.number_classes();
+        let constants = self.propagation.solve(|term| !self.terms[term].binding.is_one_value());
+        self.number_classes(&constants);
         self.shape
     }
 
@@ -313,7 +402,7 @@ impl Classes {
     /// A merge is also skipped if it would give a value to one of the `fenced` terms.
     fn merge(
         &mut self,
-        EqualTerms { left, right }: EqualTerms,
+        EqualTerms { left, right, .. }: EqualTerms,
         fenced: &[TermId],
         first_filtered: usize,
     ) {
@@ -356,18 +445,11 @@ impl Classes {
         self.terms[right].is_equated = true;
     }
 
-    /// Records how the equality with `source` restricts `target`: by a join or by stated values.
+    /// Records that `source` restricts `target` by a join, if the condition may filter `target`.
     fn record_filter(&mut self, source: TermId, target: TermId, first_filtered: usize) {
-        let source = &self.terms[source];
-        let is_value =
-            source.column.is_none() && (source.binding != Binding::Free || source.is_stated);
-        let source_column = source.column;
-        let target = &mut self.terms[target];
-        if target.column.is_some_and(|column| column.access < first_filtered) {
-            return;
-        }
-        target.is_stated |= is_value;
-        if let (Some(source), Some(target)) = (source_column, target.column) {
+        if let (Some(source), Some(target)) = (self.terms[source].column, self.terms[target].column)
+            && target.access >= first_filtered
+        {
             self.shape.join_filters.push(JoinFilter { source, target });
         }
     }
@@ -386,33 +468,41 @@ impl Classes {
         for (&operand, root) in operands.iter().zip(roots) {
             if is_one_class || self.terms[root].binding == Binding::Free {
                 let fenced = self.terms[operand].is_fenced.then_some(operand);
-                self.merge(
-                    EqualTerms { left: output, right: operand },
-                    fenced.as_slice(),
-                    first_filtered,
-                );
+                self.merge(EqualTerms::new(output, operand), fenced.as_slice(), first_filtered);
             }
         }
     }
 
-    /// Numbers the classes that contain a column, and lists each such column under its access.
-    fn number_classes(&mut self) {
-        let mut class_by_root = BTreeMap::new();
+    /// Numbers the classes that contain a column or reach one as a constant, and lists each such
+    /// column under its access.
+    fn number_classes(&mut self, constants: &BTreeMap<TermId, Vec<TermId>>) {
+        let mut numbers = BTreeMap::new();
         for term in 0..self.terms.len() {
-            let Some(AccessColumn { access, column }) = self.terms[term].column else { continue };
-            if !self.terms[term].is_equated {
-                continue;
-            }
-            let root = self.root(term);
-            let class = *class_by_root.entry(root).or_insert_with(|| {
-                self.shape.classes.push(self.terms[root].binding.clone());
-                self.shape.predicates.push(self.terms[root].predicate);
-                self.shape.classes.len() - 1
-            });
-            self.shape.accesses[access].equalities.push(Equality { column, class });
-            if self.terms[term].is_stated {
-                self.shape.accesses[access].stated.push(column);
+            if let Some(AccessColumn { access, column }) = self.terms[term].column
+                && self.terms[term].is_equated
+            {
+                let root = self.root(term);
+                let class = *numbers.entry(root).or_insert_with(|| self.add_class(root));
+                self.shape.accesses[access].equalities.push(Equality { column, class });
             }
         }
+        for (&term, values) in constants {
+            let Some(AccessColumn { access, column }) = self.terms[term].column else { continue };
+            for &value in values {
+                let class = *numbers.entry(value).or_insert_with(|| self.add_class(value));
+                self.shape.accesses[access].constants.push(Equality { column, class });
+            }
+        }
+    }
+
+    /// Adds a class with the binding of `term` to the shape, and returns its number.
+    fn add_class(&mut self, term: TermId) -> usize {
+        let (term, class) = (&self.terms[term], self.shape.classes.len());
+        self.shape.classes.push(term.binding.clone());
+        self.shape.predicates.push(term.predicate);
+        if term.is_inexact {
+            self.shape.inexact_lists.push(class);
+        }
+        class
     }
 }

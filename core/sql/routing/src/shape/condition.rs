@@ -17,10 +17,12 @@ use super::Binding;
 use super::classes::{Classes, EqualTerms, TermId};
 use super::expression::as_composite;
 use super::walker::{Result, Walker, column_terms, not_in_schema};
+use crate::ColumnKind;
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use shardlab_sql_syntax::ast::{
     ChainLink, CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query, ROW_ID_QUALIFIER,
 };
+use shardlab_sql_value::Type;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
 
 /// Names that a condition may use although the schema has no such column.
@@ -31,7 +33,20 @@ type Equalities = Vec<EqualTerms>;
 
 /// Equates two rows field by field.
 fn equate_fields(left: &[TermId], right: &[TermId]) -> Equalities {
-    left.iter().zip(right).map(|(&left, &right)| EqualTerms { left, right }).collect()
+    left.iter().zip(right).map(|(&left, &right)| EqualTerms::new(left, right)).collect()
+}
+
+/// Marks the equalities as opaque if `is_opaque` holds.
+fn opaque_if(is_opaque: bool, mut equalities: Equalities) -> Equalities {
+    for equality in &mut equalities {
+        equality.is_opaque |= is_opaque;
+    }
+    equalities
+}
+
+/// The type to which an expression casts its operand; `None` if it is no cast to a built-in type.
+fn cast_type(expr: &Expr) -> Option<Type> {
+    if let ExprKind::Cast(_, type_name) = &expr.kind { type_name.builtin() } else { None }
 }
 
 /// Whether the expression is an unqualified name in quotes. The parser removes the quotes from the
@@ -46,6 +61,19 @@ impl Walker<'_> {
     pub(super) fn record_condition(&mut self, condition: &Expr) -> Result<()> {
         for equality in self.implied(condition)? {
             self.classes.equate(equality);
+        }
+        Ok(())
+    }
+
+    /// Like `record_condition`, for the ON condition of an outer join.
+    pub(super) fn record_outer_join(&mut self, condition: &Expr) -> Result<()> {
+        let equalities = self.implied(condition)?;
+        for &equality in &equalities {
+            self.classes.equate(equality);
+        }
+        // The keys are noted last, because the join's own values must not pass through them.
+        for equality in equalities {
+            self.classes.add_outer_join_key(equality);
         }
         Ok(())
     }
@@ -69,7 +97,12 @@ impl Walker<'_> {
                 _ => walker.other_condition(condition),
             },
             ExprKind::IsDistinct { left, right, negated: true } => {
-                walker.membership(left, [&**right])
+                Ok(opaque_if(true, walker.membership(left, [&**right])?))
+            }
+            ExprKind::IsNull { operand, negated: false } => {
+                let term = walker.term(operand)?;
+                walker.classes.mark(term, |access| &mut access.null_tests);
+                Ok(Vec::new())
             }
             ExprKind::Between { operand, low, high, negated: false } => {
                 walker.mark_range(operand, &[low, high])
@@ -80,12 +113,12 @@ impl Walker<'_> {
             }
             // The subquery records its own conditions, which may also filter the outer tables.
             ExprKind::Exists(query) => {
-                let _output_columns = walker.query(query)?;
+                walker.exists_query(query)?;
                 Ok(Vec::new())
             }
             // Planners turn NOT EXISTS into a join, into which the outer values pass.
             ExprKind::Not(operand) if let ExprKind::Exists(query) = &operand.kind => {
-                let _output_columns = walker.preserving_rows(|walker| walker.query(query))?;
+                walker.preserving_rows(|walker| walker.exists_query(query))?;
                 Ok(Vec::new())
             }
             _ => walker.other_condition(condition),
@@ -105,7 +138,8 @@ impl Walker<'_> {
             && *operator == QuantifiedOperator::Compare(Comparison::Equal)
         {
             self.reject_missing_column(left)?;
-            return Ok(vec![EqualTerms { left: self.term(left)?, right: self.elements(right)? }]);
+            let equality = EqualTerms::new(self.term(left)?, self.elements(right)?);
+            return Ok(opaque_if(self.is_converted(left, equality.left), vec![equality]));
         }
         self.visit([condition])?;
         Ok(Vec::new())
@@ -167,9 +201,35 @@ impl Walker<'_> {
         list: impl IntoIterator<Item = &'e Expr>,
     ) -> Result<Equalities> {
         let fields = self.operand_fields(left)?;
-        let rows = list.into_iter().map(|item| self.right_operand(item));
-        let rows = rows.collect::<Result<Vec<_>>>()?;
-        Ok(equate_fields(&fields, &self.alternative_rows(&rows, Classes::add_filter_values)))
+        let mut rows = Vec::new();
+        let mut converts_column = false;
+        for item in list {
+            let row = self.right_operand(item)?;
+            if let ([field], [value]) = (&fields[..], &row[..]) {
+                converts_column |= self.converts_column(left, *field, item)
+                    || self.converts_column(item, *value, left);
+            }
+            rows.push(row);
+        }
+        let values = self.alternative_rows(&rows, Classes::add_filter_values);
+        Ok(opaque_if(converts_column, equate_fields(&fields, &values)))
+    }
+
+    /// Whether `operand`, whose term is `term`, is a column that is converted before it is compared
+    /// with `other`. An integer is converted implicitly if `other` may have a fraction.
+    fn converts_column(&self, operand: &Expr, term: TermId, other: &Expr) -> bool {
+        let has_fraction = |target: Type| target.is_number() && !target.is_integer();
+        let is_integer = self.column_kind(term) == Some(ColumnKind::Integer);
+        self.is_converted(operand, term)
+            || (is_integer && cast_type(other).is_some_and(has_fraction))
+    }
+
+    /// Whether `operand`, whose term is `term`, casts a column that holds numbers or timestamps. The
+    /// values stay equal, but to a planner the result is no longer the partition key.
+    fn is_converted(&self, operand: &Expr, term: TermId) -> bool {
+        use ColumnKind::{Fractional, Integer, Timestamp};
+        cast_type(operand).is_some()
+            && matches!(self.column_kind(term), Some(Integer | Fractional | Timestamp))
     }
 
     /// The equalities of `left IN (query)`, which pair its fields with the query's columns.
@@ -184,7 +244,7 @@ impl Walker<'_> {
             return Ok(Vec::new());
         }
         let fields = self.operand_fields(left)?;
-        let columns = self.query(query)?;
+        let columns = self.in_query(query)?;
         Ok(equate_fields(&fields, &column_terms(&columns)))
     }
 
@@ -214,12 +274,20 @@ impl Walker<'_> {
     fn disjunction(&mut self, branches: &[Expr]) -> Result<Equalities> {
         // For each term without a value, collect one alternative from each branch that has one.
         let mut alternatives: BTreeMap<TermId, Vec<TermId>> = BTreeMap::new();
-        for branch in self.preserving_rows(|walker| walker.implied_by_each(branches))? {
+        let first_subquery = self.classes.propagation.next_unit();
+        let by_branch = self.preserving_rows(|walker| walker.implied_by_each(branches))?;
+        // A subquery under an OR cannot become a join.
+        self.classes.propagation.separate_children(first_subquery);
+        let mut opaque_terms = Vec::new();
+        for branch in by_branch {
             // The term that this branch equates with each term, in both directions. A branch must
             // count only once for a term, so the last of several equalities wins. Each of them
             // holds on its own, so dropping the others can only overestimate the shards.
             let mut counterparts = BTreeMap::new();
-            for EqualTerms { left, right } in branch {
+            for EqualTerms { left, right, is_opaque } in branch {
+                if is_opaque {
+                    opaque_terms.extend([left, right]);
+                }
                 counterparts.insert(left, right);
                 counterparts.insert(right, left);
             }
@@ -235,7 +303,8 @@ impl Walker<'_> {
         for (term, values) in alternatives {
             if values.len() == branches.len() {
                 let any_value = self.classes.add_filter_values(&values);
-                equalities.push(EqualTerms { left: term, right: any_value });
+                let is_opaque = opaque_terms.contains(&term);
+                equalities.push(EqualTerms { left: term, right: any_value, is_opaque });
             } else {
                 self.classes.mark(term, |access| &mut access.optional);
             }

@@ -2,38 +2,52 @@
 //!
 //! A filter on one reference says nothing about the rows that another reference needs. For example,
 //! `WITH c AS (SELECT * FROM t) SELECT * FROM c x, c y WHERE x.id = $1` still reads all of `t` for
-//! `y`. Each reference to a query therefore has its own accesses, as a reference to a view does.
-//! The first takes those of the declaration, and each further one walks the query again.
+//! `y`. Each reference to a query therefore walks it anew and has its own accesses, as a reference
+//! to a view does. A query that nothing refers to is never run, and has none.
 //!
 //! A data-modifying CTE runs exactly once and in full, whatever reads its result. Its references
 //! therefore share its accesses, but do not filter them.
+//!
+//! PostgreSQL *materializes* a CTE that has several references: it plans the query by itself, so no
+//! constant passes in or out (see `propagation`). The keywords `[NOT] MATERIALIZED` overrule that.
 
+use super::propagation::{Planning, UnitId};
 use super::query::renamed;
 use super::walker::{Columns, Result, Source, Walker};
-use alloc::vec::Vec;
+use alloc::{rc::Rc, vec::Vec};
 use core::mem::replace;
-use shardlab_sql_syntax::ast::{Cte, CteBody};
+use shardlab_sql_syntax::ast::{Cte, CteBody, Ident, Query};
 
 /// A CTE that is in scope.
 pub(super) struct DeclaredCte {
     pub source: Source,
     /// `None` if all references share the columns of `source`.
     expansion: Option<Expansion>,
-    is_referenced: bool,
+    first_reference: Option<Reference>,
 }
 
-/// The definition of a CTE, with the context in which it must be walked again.
+/// The definition of a CTE, with the context in which it must be walked.
 #[derive(Clone)]
 struct Expansion {
-    definition: Cte,
+    query: Rc<Query>,
+    column_aliases: Vec<Ident>,
+    is_recursive: bool,
     /// The number of scopes around the query that has the WITH clause.
     outer_scopes: usize,
     /// The value of `Classes::first_filtered` at the declaration.
     first_filtered: usize,
 }
 
+/// One use of a CTE's name. It is walked repeatedly if it stands in another CTE that is.
+#[derive(Clone, Copy)]
+struct Reference {
+    /// The offset of the name in the statement's text.
+    offset: u32,
+    unit: UnitId,
+}
+
 impl Walker<'_> {
-    /// Walks the CTEs of a WITH clause, and declares them in the current scope.
+    /// Declares the CTEs of a WITH clause in the current scope, and walks those that write.
     pub(super) fn declare_ctes(&mut self, ctes: &[Cte]) -> Result<()> {
         // A recursive CTE refers to itself before its columns are known, so it is first declared
         // without any.
@@ -42,61 +56,71 @@ impl Walker<'_> {
             self.declare_cte(cte, Vec::new(), /* expansion */ None);
         }
         for cte in ctes {
-            let columns = self.cte_body(cte)?;
-            let expansion = match cte.body {
-                CteBody::Query(_) => Some(Expansion {
-                    definition: cte.clone(),
-                    outer_scopes: self.scopes.len() - 1,
-                    first_filtered: self.classes.first_filtered,
-                }),
-                CteBody::Write(_) => {
-                    // The rest of the statement must not filter the write. This also shields the
-                    // earlier CTEs, which can only overestimate their shards.
-                    self.classes.first_filtered = self.classes.shape.accesses.len();
-                    None
+            match &cte.body {
+                CteBody::Query(query) => {
+                    let expansion = Expansion {
+                        query: Rc::clone(query),
+                        column_aliases: cte.column_aliases.clone(),
+                        is_recursive: cte.recursive && !query.set_operations.is_empty(),
+                        outer_scopes: self.scopes.len() - 1,
+                        first_filtered: self.classes.first_filtered,
+                    };
+                    self.declare_cte(cte, Vec::new(), Some(expansion));
                 }
-            };
-            self.declare_cte(cte, columns, expansion);
+                CteBody::Write(statement) => {
+                    let columns = self.separately(|walker| walker.statement(statement))?;
+                    // The rest of the statement must not filter the write.
+                    self.classes.first_filtered = self.classes.shape.accesses.len();
+                    let columns = renamed(columns, &cte.column_aliases);
+                    self.declare_cte(cte, columns, /* expansion */ None);
+                }
+            }
         }
         Ok(())
     }
 
-    /// The columns of a new reference to the CTE at `position` in `Walker::ctes`.
-    pub(super) fn reference_cte(&mut self, position: usize) -> Result<Columns> {
-        let cte = &mut self.ctes[position];
-        let was_referenced = replace(&mut cte.is_referenced, true);
-        let expansion = match &cte.expansion {
-            Some(expansion) if was_referenced => expansion.clone(),
-            _ => return Ok(cte.source.columns.clone()),
+    /// The columns of the reference `name` to the CTE at `position` in `Walker::ctes`.
+    pub(super) fn reference_cte(&mut self, position: usize, name: &Ident) -> Result<Columns> {
+        let Some(expansion) = self.ctes[position].expansion.clone() else {
+            return Ok(self.ctes[position].source.columns.clone());
         };
+        let unit = self.classes.propagation.next_unit();
         // The body cannot see the names that were declared after it.
         let later_ctes = self.ctes.split_off(position);
         let inner_scopes = self.scopes.split_off(expansion.outer_scopes);
         let first_filtered = replace(&mut self.classes.first_filtered, expansion.first_filtered);
-        let columns = self.cte_body(&expansion.definition);
+        let columns = self.query(&expansion.query);
         self.classes.first_filtered = first_filtered;
         self.scopes.extend(inner_scopes);
         self.ctes.extend(later_ctes);
-        columns
+
+        let columns = columns?;
+        // A row that a reference filters out may still lead the recursion to rows that it keeps.
+        if expansion.is_recursive {
+            self.fence(&columns, /* exempt */ &[]);
+        }
+        self.plan_reference(position, &expansion, Reference { offset: name.span.start, unit });
+        Ok(renamed(columns, &expansion.column_aliases))
+    }
+
+    /// Separates the references to a CTE from their queries, if PostgreSQL materializes the CTE.
+    fn plan_reference(&mut self, position: usize, expansion: &Expansion, reference: Reference) {
+        let cte = &mut self.ctes[position];
+        let first = *cte.first_reference.get_or_insert(reference);
+        let is_shared = first.offset != reference.offset;
+        let hint = self.materialization_hints.get(&cte.source.name.to_lowercase());
+        let is_materialized = expansion.is_recursive
+            || !expansion.query.locks.is_empty()
+            || hint.copied().unwrap_or(is_shared);
+        if is_materialized {
+            self.classes.propagation.restrict(first.unit, Planning::Separate);
+            self.classes.propagation.restrict(reference.unit, Planning::Separate);
+        }
     }
 
     fn declare_cte(&mut self, cte: &Cte, columns: Columns, expansion: Option<Expansion>) {
         let source =
             Source { name: cte.name.text.clone(), columns, is_merged: false, block: self.block };
-        self.ctes.push(DeclaredCte { source, expansion, is_referenced: false });
-    }
-
-    fn cte_body(&mut self, cte: &Cte) -> Result<Columns> {
-        let columns = match &cte.body {
-            CteBody::Query(query) => self.query(query)?,
-            CteBody::Write(statement) => self.statement(statement)?,
-        };
-        // A row that a reference filters out may still lead the recursion to rows that it keeps.
-        if cte.recursive
-            && matches!(&cte.body, CteBody::Query(query) if !query.set_operations.is_empty())
-        {
-            self.fence(&columns, /* exempt */ &[]);
-        }
-        Ok(renamed(columns, &cte.column_aliases))
+        self.ctes.push(DeclaredCte { source, expansion, first_reference: None });
     }
 }

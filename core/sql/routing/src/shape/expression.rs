@@ -33,6 +33,38 @@ const PASS_THROUGH_FUNCTIONS: [&str; 7] =
 /// Built-in functions that return another value for each row.
 const VOLATILE_FUNCTIONS: [&str; 6] =
     ["gen_random_uuid", "nextval", "rand", "random", "uuid", "uuid_generate_v4"];
+/// Common built-in functions that a planner evaluates in advance if their arguments are constants.
+/// Any other function is assumed to be evaluated later, as `now()` and a user's own functions are.
+const IMMUTABLE_FUNCTIONS: [&str; 25] = [
+    "abs",
+    "btrim",
+    "ceil",
+    "coalesce",
+    "decode",
+    "encode",
+    "floor",
+    "greatest",
+    "hashtext",
+    "least",
+    "left",
+    "length",
+    "lower",
+    "lpad",
+    "md5",
+    "mod",
+    "nullif",
+    "replace",
+    "round",
+    "sha256",
+    "split_part",
+    "substr",
+    "substring",
+    "trim",
+    "upper",
+];
+/// The common aggregate functions whose names do not end in `_agg`.
+const AGGREGATE_FUNCTIONS: [&str; 8] =
+    ["avg", "bool_and", "bool_or", "count", "every", "max", "min", "sum"];
 /// Built-in functions that are known not to run statements on the user's tables.
 const SESSION_FUNCTIONS: [&str; 8] = [
     "currval",
@@ -45,8 +77,20 @@ const SESSION_FUNCTIONS: [&str; 8] = [
     "version",
 ];
 
+pub(super) fn is_immutable(function: &str) -> bool {
+    IMMUTABLE_FUNCTIONS.contains(&function)
+}
+
+/// Whether a call keeps its query from being merged into an enclosing one, because it must be
+/// evaluated for exactly that query's rows.
+fn prevents_flattening(call: &FunctionCall) -> bool {
+    let name = call.name.text.as_str();
+    let is_aggregate = AGGREGATE_FUNCTIONS.contains(&name) || name.ends_with("_agg");
+    is_aggregate || call.within_group || call.over.is_some()
+}
+
 /// The direct subexpressions of an operator, from left to right except in a CASE.
-fn operands(expr: &Expr) -> Vec<&Expr> {
+pub(super) fn operands(expr: &Expr) -> Vec<&Expr> {
     match &expr.kind {
         ExprKind::Chain(first, rest) => {
             [&**first].into_iter().chain(rest.iter().map(|link| &link.operand)).collect()
@@ -147,7 +191,11 @@ impl Walker<'_> {
     /// The term that stands for an expression. Subqueries in it add their accesses to the shape.
     pub(super) fn term(&mut self, expr: &Expr) -> Result<TermId> {
         self.nested(|walker| match &expr.kind {
-            ExprKind::Literal(_) | ExprKind::Parameter(_) => Ok(walker.value(expr)),
+            ExprKind::Literal(_) | ExprKind::Parameter(_) => {
+                let value = walker.value(expr);
+                walker.classes.fold(/* operands */ &[], value);
+                Ok(value)
+            }
             ExprKind::Column { table, name } => {
                 let column = walker.resolve(table.as_ref(), &name.text);
                 Ok(column.unwrap_or_else(|| walker.classes.add(Binding::Free)))
@@ -244,7 +292,12 @@ impl Walker<'_> {
                 self.classes.associate(terms[0], operand);
             }
         }
-        Ok(self.computed(&terms))
+        let result = self.computed(&terms);
+        // An expression without operands, such as CURRENT_DATE, is evaluated later.
+        if !terms.is_empty() {
+            self.classes.fold(&terms, result);
+        }
+        Ok(result)
     }
 
     /// Whether the term is a column of a numeric type.
@@ -252,7 +305,7 @@ impl Walker<'_> {
         matches!(self.column_kind(term), Some(ColumnKind::Integer | ColumnKind::Fractional))
     }
 
-    fn column_kind(&self, term: TermId) -> Option<ColumnKind> {
+    pub(super) fn column_kind(&self, term: TermId) -> Option<ColumnKind> {
         let origin = self.classes.origin(term)?;
         Some(self.schema.tables()[origin.table].columns[origin.column].kind)
     }
@@ -272,7 +325,11 @@ impl Walker<'_> {
     fn call(&mut self, call: &FunctionCall) -> Result<TermId> {
         let name = call.name.text.as_str();
         if let ("unnest", [array]) = (name, &call.arguments[..]) {
-            return self.elements(array);
+            // The elements arrive as rows, which a planner does not look at.
+            return self.separately(|walker| walker.elements(array));
+        }
+        if prevents_flattening(call) {
+            self.classes.propagation.prevent_flattening();
         }
         let arguments = self.terms(call.arguments.iter().chain(&call.filter))?;
         self.visit(call.order_by.iter().map(|key| &key.expr))?;
@@ -288,6 +345,9 @@ impl Walker<'_> {
             return Ok(self.classes.add(Binding::Free));
         }
         let result = self.computed(&arguments);
+        if is_immutable(name) {
+            self.classes.fold(&arguments, result);
+        }
         if PASS_THROUGH_FUNCTIONS.contains(&name) {
             // The result takes over the arguments' parameters, so that a comparison with a column
             // associates them with it.
@@ -319,7 +379,9 @@ impl Walker<'_> {
                     Binding::Constant => Binding::Computed(2),
                     _ => Binding::Free,
                 };
-                Ok(self.classes.add(binding))
+                let element = self.classes.add(binding);
+                self.classes.fold(&[array], element);
+                Ok(element)
             }
         }
     }

@@ -12,7 +12,8 @@
 //! parsed. A `walker` then visits the syntax tree with the methods in
 //! `statement`, `query`, `cte`, `condition` and `expression`. The walker turns each column, value
 //! and computed expression into a *term*, and reports the equalities between terms to `classes`,
-//! which builds the shape.
+//! which builds the shape. `propagation` and `subquery` find the part of those values that a
+//! planner can see, and `grouping` the queries that rely on a primary key.
 //!
 //! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
 //! statement from being classified.
@@ -23,10 +24,13 @@ mod classes;
 mod condition;
 mod cte;
 mod expression;
+mod grouping;
 mod literals;
+mod propagation;
 mod query;
 mod rewrite;
 mod statement;
+mod subquery;
 mod walker;
 
 pub(crate) use literals::Literals;
@@ -46,6 +50,9 @@ pub struct Shape {
     /// `None` if they come from a FROM clause or an INSERT. Lists with the same ID are the columns
     /// of one list of rows, as in `(a, b) IN (…)`. Lists with different IDs are independent.
     pub predicates: Vec<Option<usize>>,
+    /// The classes whose `Binding::List` does not give their values exactly, because some of those
+    /// are computed, as in `IN ($1, lower($2))`.
+    pub inexact_lists: Vec<usize>,
     /// For each parameter, the first column that it is compared with or assigned to, if any.
     pub parameters: Vec<Option<ColumnId>>,
     /// The columns that are equated with each other directly, and not only through a value.
@@ -105,8 +112,11 @@ pub struct Access {
     pub operation: Operation,
     /// The columns that are filtered by equality, joined or inserted, each with its class.
     pub equalities: Vec<Equality>,
-    /// Columns that a condition compares with values itself, and not only through a join.
-    pub stated: Vec<usize>,
+    /// The values that reach a column by constant propagation, each as a class that may have no
+    /// column of its own. A column that has several lists its single values first.
+    pub constants: Vec<Equality>,
+    /// Columns that a condition tests with IS NULL.
+    pub null_tests: Vec<usize>,
     /// Columns compared by `<`, `>` or BETWEEN anywhere.
     pub ranges: Vec<usize>,
     /// Those of `ranges` whose bound is a value, and holds for every row that matters.
@@ -126,8 +136,8 @@ pub struct Access {
     /// Numbers the query blocks, such as a SELECT or an UPDATE with its FROM clause. A correlated
     /// subquery cannot run by itself, and so has the number of the block to which it refers.
     pub block: usize,
-    /// Numbers the innermost subquery that is used as a value; 0 outside any such subquery.
-    pub scalar_subquery: usize,
+    /// Whether a query groups by a unique key of the table, and uses other columns ungrouped.
+    pub is_grouped_by_key: bool,
 }
 
 /// The action that an access performs on its table.

@@ -16,13 +16,15 @@
 //! The crate root defines *access*.
 
 use super::classes::{Classes, EqualTerms, TermId};
+use super::propagation::Planning;
+use super::subquery::planning;
 use super::walker::{Columns, NamedTerm, Result, Source, Walker, find_column};
 use super::{Binding, Operation};
 use alloc::{collections::BTreeSet, format, vec, vec::Vec};
 use core::mem::take;
 use shardlab_sql_syntax::ast::{
-    Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, JsonRecords, Query, QueryTerm, Select,
-    SelectItem, SetOperation, TableRef, TableRefKind, TableWithJoins,
+    Expr, ExprKind, Ident, Join, JoinConstraint, JoinKind, JsonRecords, OrderByExpr, Query,
+    QueryTerm, Select, SelectItem, SetKind, SetOperation, TableRef, TableRefKind, TableWithJoins,
 };
 use shardlab_sql_syntax::statement::CreateView;
 
@@ -47,18 +49,25 @@ pub(super) fn renamed(mut columns: Columns, aliases: &[Ident]) -> Columns {
 /// The equality that `USING (name)` states; `None` unless both sides have the column.
 fn common_column(left: &[Source], right: &[Source], name: &str) -> Option<EqualTerms> {
     let find = |side: &[Source]| side.iter().find_map(|source| find_column(&source.columns, name));
-    Some(EqualTerms { left: find(left)?, right: find(right)? })
+    Some(EqualTerms::new(find(left)?, find(right)?))
 }
 
 impl Walker<'_> {
     /// Walks a query and returns its output columns.
     pub(super) fn query(&mut self, query: &Query) -> Result<Columns> {
+        self.planned_query(query, planning(query))
+    }
+
+    /// Like `query`, for a caller that knows better how the query is planned.
+    pub(super) fn planned_query(&mut self, query: &Query, planning: Planning) -> Result<Columns> {
+        let walk =
+            |walker: &mut Self| walker.in_unit(planning, |walker| walker.query_clauses(query));
         // An outer row may match any operand of a correlated UNION, so no one operand filters it.
         let sees_outer_tables = self.scopes.iter().any(|scope| !scope.is_empty());
         if sees_outer_tables && !query.set_operations.is_empty() {
-            return self.preserving_rows(|walker| walker.query_clauses(query));
+            return self.preserving_rows(walk);
         }
-        self.query_clauses(query)
+        walk(self)
     }
 
     fn query_clauses(&mut self, query: &Query) -> Result<Columns> {
@@ -67,7 +76,11 @@ impl Walker<'_> {
             let outer_block = walker.begin_block();
             let outer_partitions = take(&mut walker.partitions);
             walker.declare_ctes(&query.with)?;
-            let mut columns = walker.set_operand(&query.first)?;
+            let mut columns = if query.set_operations.is_empty() {
+                walker.query_term(&query.first, &query.order_by)?
+            } else {
+                walker.set_operand(&query.first)?
+            };
             walker.visit(query.order_by.iter().map(|key| &key.expr))?;
             walker.visit(query.limit.iter().chain(&query.offset))?;
             if !query.set_operations.is_empty() {
@@ -107,17 +120,35 @@ impl Walker<'_> {
             self.begin_block();
             operands.push(self.set_operand(operand)?);
         }
+        // PostgreSQL pushes no filter into an EXCEPT.
+        let mut operators = query.set_operations.iter().map(|operation| operation.operator.kind);
+        let accepts_filters = operators.all(|kind| kind != SetKind::Except);
         for (position, column) in columns.iter_mut().enumerate() {
             let inputs = operands.iter().filter_map(|operand| operand.get(position));
-            column.term = self.classes.add_set_output(inputs.map(|input| input.term).collect());
+            let inputs: Vec<TermId> = inputs.map(|input| input.term).collect();
+            column.term = self.classes.add_set_output(inputs.clone());
+            for input in inputs.into_iter().filter(|_| accepts_filters) {
+                self.classes.propagation.add_operand(column.term, input);
+            }
         }
         Ok(columns)
     }
 
-    /// Walks a SELECT, a VALUES list or a parenthesized query.
+    /// Walks one operand of a set operation. Its own constants do not reach the other operands.
     fn set_operand(&mut self, operand: &QueryTerm) -> Result<Columns> {
-        match operand {
-            QueryTerm::Select(select) => self.select(select),
+        self.in_unit(Planning::Filtered, |walker| {
+            walker.query_term(operand, /* order_by */ &[])
+        })
+    }
+
+    /// Walks a SELECT, a VALUES list or a parenthesized query. The caller walks `order_by`.
+    fn query_term(&mut self, term: &QueryTerm, order_by: &[OrderByExpr]) -> Result<Columns> {
+        match term {
+            QueryTerm::Select(select) => {
+                let columns = self.select(select)?;
+                self.check_grouping(select, order_by);
+                Ok(columns)
+            }
             QueryTerm::Query(query) => self.query(query),
             QueryTerm::Values(rows, _) => {
                 let rows = rows.iter().map(|row| self.terms(row)).collect::<Result<Vec<_>>>()?;
@@ -226,7 +257,10 @@ impl Walker<'_> {
         let equalities: Vec<EqualTerms> = match &join.on {
             // The condition of a RIGHT or FULL join is taken to filter neither side.
             JoinConstraint::On(on) if matches!(join.kind, JoinKind::Right | JoinKind::Full) => {
-                return self.preserving_rows(|walker| walker.record_condition(on));
+                return self.preserving_rows(|walker| walker.record_outer_join(on));
+            }
+            JoinConstraint::On(on) if join.kind == JoinKind::Left => {
+                return self.record_outer_join(on);
             }
             JoinConstraint::On(on) => return self.record_condition(on),
             JoinConstraint::Cross => return Ok(()),
@@ -286,6 +320,9 @@ impl Walker<'_> {
         } else {
             self.classes.equate(equality);
         }
+        if join.kind != JoinKind::Inner {
+            self.classes.add_outer_join_key(equality);
+        }
     }
 
     /// Walks one item of FROM, and declares its columns in the current scope.
@@ -341,7 +378,7 @@ impl Walker<'_> {
     /// precedence.
     fn named_relation(&mut self, name: &Ident) -> Result<Columns> {
         if let Some(position) = self.ctes.iter().rposition(|cte| cte.source.matches(Some(name))) {
-            return self.reference_cte(position);
+            return self.reference_cte(position, name);
         }
         let schema = self.schema;
         if schema.table(&name.text).is_none() {

@@ -9,7 +9,7 @@
 //! requires a literal, as in `INTERVAL $1`.
 
 use crate::schema::{DEFAULT_SCHEMA_PREFIX, Schema};
-use alloc::{format, string::String, vec::Vec};
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use shardlab_sql_syntax::{
     ParsedStatement, lexemes, parse, quote_identifier, statement::Statement,
 };
@@ -41,11 +41,15 @@ const LITERAL_PREFIXES: [&str; 9] = [
 const INTERVAL_UNITS: [&str; 9] =
     ["microsecond", "second", "minute", "hour", "day", "week", "month", "quarter", "year"];
 
+/// By the lowercase name of a CTE, whether it is declared MATERIALIZED or NOT MATERIALIZED.
+pub(crate) type MaterializationHints = BTreeMap<String, bool>;
+
 /// A template's syntax tree, in which each parameter is a string such as `'$1'`.
 pub(crate) struct ParsedTemplate {
     pub statement: Statement,
     /// The highest `n` of any `$n` in the template.
     pub parameter_count: usize,
+    pub materialization_hints: MaterializationHints,
 }
 
 /// The clause in which a token stands. It tells what a name after a comma denotes.
@@ -97,7 +101,27 @@ pub(crate) fn parse_template(schema: &Schema, sql: &str) -> Result<ParsedTemplat
         .or_else(|error| parse(&text, Dialect::Sqlite).map_err(|_| error.message.clone()))?;
     let [ParsedStatement { statement, .. }] =
         <[_; 1]>::try_from(statements).map_err(|_| "expected exactly one statement")?;
-    Ok(ParsedTemplate { statement, parameter_count })
+    let materialization_hints = materialization_hints(&tokens);
+    Ok(ParsedTemplate { statement, parameter_count, materialization_hints })
+}
+
+/// Finds each `name [(columns)] AS [NOT] MATERIALIZED`, which the syntax tree does not record.
+fn materialization_hints(tokens: &[&str]) -> MaterializationHints {
+    let is = |token: &str, keyword: &str| token.eq_ignore_ascii_case(keyword);
+    let hint_at = |position: usize| {
+        let (head, is_materialized) = match &tokens[..position] {
+            [head @ .., last] if is(last, "as") => (head, true),
+            [head @ .., previous, last] if is(previous, "as") && is(last, "not") => (head, false),
+            _ => return None,
+        };
+        let name_end = match head {
+            [.., ")"] => head.iter().rposition(|token| *token == "(")?,
+            _ => head.len(),
+        };
+        Some((head[..name_end].last()?.trim_matches('"').to_lowercase(), is_materialized))
+    };
+    let keywords = (0..tokens.len()).filter(|&position| is(tokens[position], "materialized"));
+    keywords.filter_map(hint_at).collect()
 }
 
 /// Applies the first matching edit at each position, and joins the resulting tokens.

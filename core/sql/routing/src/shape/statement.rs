@@ -130,7 +130,7 @@ impl Walker<'_> {
             if self.classes.terms[value].is_null {
                 self.classes.mark(column.term, |access| &mut access.nulls);
             }
-            self.classes.equate(EqualTerms { left: column.term, right: value });
+            self.classes.equate(EqualTerms::new(column.term, value));
             new_row.push(NamedTerm { name: column.name.clone(), term: value });
         }
         // The table is declared only now, because the inserted rows cannot refer to it.

@@ -13,11 +13,12 @@
 use super::classes::{Classes, TermId};
 use super::cte::DeclaredCte;
 use super::literals::Literals;
+use super::rewrite::MaterializationHints;
 use super::{Access, AccessColumn, Operation, Shape};
 use crate::{ColumnDefault, Schema};
 use alloc::{format, string::String, vec::Vec};
 use core::mem::replace;
-use shardlab_sql_syntax::ast::{Ident, Query};
+use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::limits::MAX_TABLE_REFS;
 
@@ -72,6 +73,7 @@ pub(crate) enum Parameters<'a> {
 pub(super) struct Walker<'a> {
     pub schema: &'a Schema,
     pub parameters: Parameters<'a>,
+    pub materialization_hints: &'a MaterializationHints,
     pub classes: Classes,
     /// The sources of each enclosing query, innermost last.
     pub scopes: Vec<Vec<Source>>,
@@ -84,11 +86,10 @@ pub(super) struct Walker<'a> {
     pub opaque_function: Option<String>,
     /// The keys of each PARTITION BY and DISTINCT ON that the current SELECT has shown so far.
     pub partitions: Vec<Vec<TermId>>,
-    /// The current values of `Access::block` and `Access::scalar_subquery`.
+    /// The current value of `Access::block`.
     pub block: usize,
-    scalar_subquery: usize,
-    /// The last number that was given to a block or to a scalar subquery.
-    last_number: usize,
+    /// The last number that was given to a block.
+    pub last_block: usize,
     /// The references from a subquery to a table of an enclosing block.
     correlations: Vec<Correlation>,
     steps: usize,
@@ -101,6 +102,7 @@ pub(crate) fn of_statement(
     schema: &Schema,
     statement: &Statement,
     parameters: Parameters<'_>,
+    materialization_hints: &MaterializationHints,
 ) -> Result<Shape> {
     let parameter_count = match parameters {
         Parameters::Placeholders(count) => count,
@@ -109,6 +111,7 @@ pub(crate) fn of_statement(
     let mut walker = Walker {
         schema,
         parameters,
+        materialization_hints,
         classes: Classes::new(parameter_count),
         scopes: Vec::new(),
         ctes: Vec::new(),
@@ -116,8 +119,7 @@ pub(crate) fn of_statement(
         opaque_function: None,
         partitions: Vec::new(),
         block: 0,
-        scalar_subquery: 0,
-        last_number: 0,
+        last_block: 0,
         correlations: Vec::new(),
         steps: 0,
         depth: 0,
@@ -227,17 +229,15 @@ impl Walker<'_> {
 
     /// Begins a query block, and returns the number of the previous one.
     pub(super) fn begin_block(&mut self) -> usize {
-        self.last_number += 1;
-        replace(&mut self.block, self.last_number)
+        self.last_block += 1;
+        replace(&mut self.block, self.last_block)
     }
 
-    /// Walks a subquery that is used as a value. Its conditions do not filter the outer tables.
-    pub(super) fn scalar_query(&mut self, query: &Query) -> Result<Columns> {
-        self.last_number += 1;
-        let outer = replace(&mut self.scalar_subquery, self.last_number);
-        let columns = self.preserving_rows(|walker| walker.query(query));
-        self.scalar_subquery = outer;
-        columns
+    /// Whether a block that was begun after `last_outer_block` refers to that or an earlier one.
+    pub(super) fn is_correlated_after(&self, last_outer_block: usize) -> bool {
+        self.correlations.iter().any(|Correlation { inner, outer }| {
+            *inner > last_outer_block && *outer <= last_outer_block
+        })
     }
 
     /// Makes `columns` visible in the innermost scope, under the table name or alias `name`.
@@ -282,7 +282,6 @@ impl Walker<'_> {
             table,
             operation,
             block: self.block,
-            scalar_subquery: self.scalar_subquery,
             ..Access::default()
         });
         let definitions = self.schema.tables()[table].columns.iter();
