@@ -29,6 +29,29 @@ pub struct Command {
     pub json: String,
 }
 
+/// The collection that serves as the global index on one column.
+#[derive(Clone, Debug)]
+pub struct LookupCollection {
+    /// The names of the indexed table and column in the schema.
+    pub table: String,
+    pub column: String,
+    pub collection: String,
+}
+
+/// The lookup collections that `commands` creates.
+#[must_use]
+pub fn lookup_collections(schema: &Schema, design: &Design) -> Vec<LookupCollection> {
+    let mut collections = Vec::new();
+    for owner in Plan::new(schema, design, Target::MongoDb).tables {
+        collections.extend(owner.lookups.iter().map(|lookup| LookupCollection {
+            table: owner.name.clone(),
+            column: lookup.column.clone(),
+            collection: name(&lookup.table.name),
+        }));
+    }
+    collections
+}
+
 /// The name of a table's collection or of a column's field.
 #[must_use]
 pub fn name(original: &str) -> String {

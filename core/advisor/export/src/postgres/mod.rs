@@ -26,6 +26,15 @@ use shardlab_advisor_model::{Design, Schema, TableDesign, Target};
 /// coordinator.
 const INTERNAL_SCHEMA: &str = "sharding";
 
+/// The first two settings push joins and aggregates down to the shards. The third keeps prepared
+/// statements on the shard of their key: PostgreSQL would otherwise try a generic plan after five
+/// calls, and ask every shard for an estimate to make it.
+const PLANNER_SETTINGS: [&str; 3] = [
+    "enable_partitionwise_join = on",
+    "enable_partitionwise_aggregate = on",
+    "plan_cache_mode = force_custom_plan",
+];
+
 /// A shard's address, as seen from the coordinator.
 #[derive(Clone, Debug, Default)]
 pub struct Endpoint {
@@ -174,12 +183,11 @@ fn coordinator_statements(plan: &Plan, servers: &[ServerOptions]) -> Vec<String>
     for (shard, options) in servers.iter().enumerate() {
         statements.extend(server(shard, options, use_remote_estimate));
     }
-    // These settings push joins and aggregates down to the shards. ALTER DATABASE affects only
-    // later sessions, so each is also set for this one.
-    for setting in ["enable_partitionwise_join", "enable_partitionwise_aggregate"] {
-        let alter = format!("format('ALTER DATABASE %I SET {setting} = on', current_database())");
+    // ALTER DATABASE affects only later sessions, so each setting is also made for this one.
+    for setting in PLANNER_SETTINGS {
+        let alter = format!("format('ALTER DATABASE %I SET {setting}', current_database())");
         statements.push(format!("DO {}", dollar_quoted(&format!("BEGIN EXECUTE {alter}; END"))));
-        statements.push(format!("SET {setting} = on"));
+        statements.push(format!("SET {setting}"));
     }
     statements.push(format!("CREATE SCHEMA {INTERNAL_SCHEMA}"));
     for table in plan.with_lookups() {
