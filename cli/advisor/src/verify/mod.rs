@@ -1,43 +1,56 @@
-//! `shardlab verify`: runs a design on real servers and compares them with the simulated cluster.
+//! `shardlab verify`: runs a design on real servers and compares them with the advisor's report.
 //!
-//! The advisor's numbers come from a simulator, and its export is generated text. Either could be
+//! The report comes from the routing analysis, and the export is generated text. Either could be
 //! wrong. An `Experiment` therefore applies the export to real servers, loads the simulation's rows
-//! and replays its statements. It compares the rows on each shard, and the shards that each call
-//! touches, with the simulator's *predictions*. It also changes a shard key, to see whether that
+//! and replays its statements. It compares the rows on each shard, the route of each statement and
+//! the report's figures with what the servers did. It also changes a shard key, to see whether that
 //! *strands* rows on a shard where no query looks for them.
 //!
-//! For example, if the simulator sends `WHERE customer_id = 7` to shard 2, the call passes only if
-//! shard 2 alone sees it on the real cluster. Query results and latency are not compared.
+//! For example, let the report say that `WHERE customer_id = $1` needs one shard. If 7 hashes to
+//! shard 2, the call with that argument passes only if shard 2 alone sees it. Query results and
+//! latency are not compared.
 //!
-//! `postgres` and `mongodb` drive the two targets, `scans` predicts the routing for both, `outcome`
-//! holds the comparison and `text` prints it. With `--migrate`, `postgres::migration` rehearses the
-//! exported migration instead.
+//! Invariant: only the routing analysis decides how a statement is routed. The simulated cluster
+//! supplies rows and the target's hash function, and its planner has no part in a prediction.
+//!
+//! `postgres` and `mongodb` drive the two targets, `replay` judges their calls, and `figures` sums
+//! them up. `outcome` holds the result and `text` prints it. With `--migrate`, `postgres::migration`
+//! rehearses the exported migration instead.
 
+mod call;
+mod comparison;
+mod figures;
 mod mongodb;
 mod outcome;
 mod postgres;
-mod scans;
+mod prediction;
+mod replay;
 mod text;
 
 pub use self::postgres::migration::{MigrationReport, Phase, StepRun, WriteCounts};
 pub use mongodb::to_bson;
-pub use outcome::{Difference, KeyUpdate, Skipped, StatementCheck, TableCheck, Verification};
+pub use outcome::{
+    Calls, Exception, FigureCheck, KeyUpdate, StatementCheck, TableCheck, Unit, Verification,
+};
 
 use crate::Result;
 use crate::inputs::InputArgs;
 use crate::servers::Package;
 use crate::terminal::{printable_json, with_printable_error};
+use replay::Replay;
 use shardlab_advisor::Advisor;
+use shardlab_advisor::access::RoutedDesign;
 use shardlab_advisor::export::postgres::Setup;
 use shardlab_advisor::model::{Design, ExportFile, TableDesign, Target};
-use shardlab_advisor::simulate::{self, Dataset, Statement};
+use shardlab_advisor::simulate::{self, Dataset};
 use shardlab_base::number::pluralize;
+use shardlab_routing::{Abilities, Router};
 use shardlab_sql::Cluster;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::shard::ShardingRule;
 use shardlab_sql::value::Row;
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, IsTerminal, Write};
 use std::path::PathBuf;
@@ -126,7 +139,7 @@ impl Servers {
     }
 }
 
-/// Returns whether the real cluster behaved as predicted.
+/// Returns whether the real cluster behaved as the report says.
 pub fn verify(args: &VerifyArgs) -> Result<bool> {
     with_printable_error(run_command(args))
 }
@@ -152,12 +165,24 @@ fn print(outcome: &(impl serde::Serialize + ToString), as_json: bool) -> Result<
     Ok(writeln!(io::stdout(), "{output}")?)
 }
 
-/// A design with its rows and statements, and the simulated cluster that makes the predictions.
+/// The observations of one target, before they are summed up.
+struct TargetRun {
+    /// The product and its version.
+    engine: String,
+    tables: Vec<TableCheck>,
+    replay: Replay,
+    notes: Vec<String>,
+}
+
+/// A design with the rows and statements on which it is tested.
 pub struct Experiment<'a> {
     advisor: &'a Advisor,
     design: &'a Design,
+    routed: RoutedDesign,
+    /// The target's abilities, in which tests can plant an error.
+    pub abilities: Abilities,
     pub dataset: Dataset,
-    /// Holds the rows of `dataset`.
+    /// Holds the rows of `dataset`, placed by the target's hash function.
     pub cluster: Cluster,
     /// Lets tests plant a bug in the PostgreSQL export.
     pub edit_export: fn(&mut Setup),
@@ -169,7 +194,10 @@ impl<'a> Experiment<'a> {
         let design = &advisor.ranking.candidates.first().ok_or("there is no design")?.design;
         let dataset = simulate::dataset(advisor, design)?;
         let cluster = simulate::load(advisor, design, &dataset)?;
-        Ok(Self { advisor, design, dataset, cluster, edit_export: |_| {} })
+        let target = advisor.options.target;
+        let routed = RoutedDesign::new(&advisor.input.schema, design, target)?;
+        let abilities = *target.abilities();
+        Ok(Self { advisor, design, routed, abilities, dataset, cluster, edit_export: |_| {} })
     }
 
     /// Applies the export to real servers, loads the rows and replays the statements.
@@ -181,8 +209,16 @@ impl<'a> Experiment<'a> {
         } else {
             postgres::run
         };
-        let mut verification = run(&self, &source)?;
-        verification.notes.extend(self.notes());
+        let TargetRun { engine, tables, replay, mut notes } = run(&self, &source)?;
+        notes.extend(self.notes());
+        let mut verification = Verification {
+            engine,
+            tables,
+            figures: figures::compare(&self, &replay),
+            statements: replay.statements,
+            notes,
+            ..Verification::default()
+        };
         verification.conclude();
         Ok(verification)
     }
@@ -225,6 +261,10 @@ impl<'a> Experiment<'a> {
         notes
     }
 
+    fn router(&self) -> Router<'_> {
+        Router { abilities: &self.abilities, ..self.routed.router() }
+    }
+
     /// The tables that the simulated cluster has.
     fn tables(&self) -> impl Iterator<Item = &TableDesign> {
         self.design.tables.iter().filter(|design| self.table(&design.table).is_ok())
@@ -233,6 +273,11 @@ impl<'a> Experiment<'a> {
     fn table(&self, name: &str) -> Result<&Rc<Table>> {
         let table = self.cluster.gateway().catalog().tables.get(name);
         Ok(table.ok_or_else(|| format!("the simulator could not create table {name}"))?)
+    }
+
+    /// The simulator's table for a position in the schema.
+    fn table_at(&self, position: usize) -> Result<&Rc<Table>> {
+        self.table(&self.design.tables[position].table)
     }
 
     /// The simulated rows by shard.
@@ -258,23 +303,6 @@ impl<'a> Experiment<'a> {
         let shards = self.rows(&table.name).into_iter();
         let mut one_per_shard = shards.filter_map(|rows| rows.into_iter().find(has_key));
         Some([one_per_shard.next()?, one_per_shard.next()?])
-    }
-
-    /// Passes the template number and the SQL of each sampled statement to `call`, and groups the
-    /// outcomes by template.
-    fn replay(
-        &self,
-        mut call: impl FnMut(usize, &str) -> Result<outcome::Call>,
-    ) -> Result<Vec<StatementCheck>> {
-        progress("Replaying the workload");
-        let check = |sql: &str| StatementCheck { sql: sql.into(), ..Default::default() };
-        let templates = self.advisor.input.workload.templates.iter();
-        let mut checks: BTreeMap<_, _> =
-            templates.map(|template| check(&template.sql)).enumerate().collect();
-        for Statement { template, sql } in self.dataset.transactions.iter().flatten() {
-            checks.entry(*template).or_default().record(call(*template, sql)?);
-        }
-        Ok(checks.into_values().collect())
     }
 }
 

@@ -2,11 +2,14 @@
 //!
 //! These types are also the output of `--json`. The parent module explains the experiment.
 
-use super::Shards;
 use serde::Serialize;
-use shardlab_advisor::model::TableDesign;
+use shardlab_advisor::model::{Route, TableDesign};
+use std::collections::BTreeMap;
 
-/// The comparison of one design on real servers with the simulator's predictions.
+/// The share of the understood calls that a run must cover in order to pass.
+const MIN_COVERAGE: f64 = 0.5;
+
+/// The comparison of one design on real servers with the advisor's report.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Verification {
     pub passed: bool,
@@ -17,6 +20,9 @@ pub struct Verification {
     pub tables: Vec<TableCheck>,
     /// By template, including those that the sample lacks.
     pub statements: Vec<StatementCheck>,
+    pub figures: Vec<FigureCheck>,
+    /// The share of the understood calls whose templates have a compared call.
+    pub coverage: f64,
     pub notes: Vec<String>,
 }
 
@@ -46,94 +52,137 @@ pub enum KeyUpdate {
     NotProbed,
 }
 
-/// The calls of one template. Shard counts are sums over the compared calls.
+/// The calls of one template, beside what the report says about it.
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct StatementCheck {
     pub sql: String,
-    pub compared: u64,
-    /// The compared calls whose sets of shards differ.
-    pub different: u64,
-    pub first_difference: Option<Difference>,
-    pub predicted_shards: u64,
-    pub observed_shards: u64,
-    /// The shards that the simulator's own planner touched, which also uses global indexes and
-    /// lookup joins. `None` if that is unknown for any of the calls.
-    pub simulator_shards: Option<u64>,
-    /// The calls that the real servers rejected.
-    pub refused: Skipped,
-    /// The calls for which there is no prediction.
-    pub not_compared: Skipped,
+    /// The template's share of the understood calls, by which the figures weight it.
+    pub share: f64,
+    /// `None` if the analysis does not understand the template.
+    pub reported_route: Option<Route>,
+    /// The mean number of shards that the report expects of a call.
+    pub reported_shards: f64,
+    /// The numbers of compared calls, by their routes on the real servers.
+    pub observed_routes: BTreeMap<Route, u64>,
+    /// The numbers of compared calls, by the number of shards that they used. Calls that were
+    /// refused, or whose shards depend on the generated rows, are left out.
+    pub observed_shards: BTreeMap<usize, u64>,
+    /// The compared calls that contradict the report.
+    pub different: Calls,
+    /// The numbers of calls that departed from their route for a known reason.
+    pub exceptions: BTreeMap<Exception, u64>,
+    /// The calls that were not sent, or that failed for a reason other than sharding.
+    pub not_compared: Calls,
 }
 
-/// The shards of one call. Its arguments are left out, because they are the user's data.
-#[derive(Clone, Debug, Serialize)]
-pub struct Difference {
-    pub predicted: Shards,
-    pub observed: Shards,
-}
-
-/// The calls of a template that could not be compared.
+/// A number of calls, with a reason for the first. The reason omits the arguments, because they
+/// are the user's data.
 #[derive(Clone, Debug, Default, Serialize)]
-pub struct Skipped {
+pub struct Calls {
     pub calls: u64,
     pub first_reason: Option<String>,
 }
 
-/// The shards of one request to the real cluster.
-pub(super) struct Request {
-    pub(super) predicted: Shards,
-    pub(super) observed: Shards,
+/// A reason for which a call may depart from its route, and which the statement's text cannot show.
+/// The variants with which a call needs more than its route come last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Exception {
+    NoIndexEntry,
+    NoRow,
+    Contradiction,
+    NullKey,
+    OptionalFilter,
+    DifferentKeys,
+    RepeatedKeyPart,
+    MovedKey,
 }
 
-/// The outcome of one statement.
-pub(super) enum Call {
-    Compared {
-        /// On MongoDB, a statement becomes one request for each table that it reads.
-        requests: Vec<Request>,
-        simulator_shards: Option<u64>,
-    },
-    Refused(String),
-    NotCompared(String),
+/// One figure of the report, beside its observed value.
+#[derive(Clone, Debug, Serialize)]
+pub struct FigureCheck {
+    pub name: &'static str,
+    pub unit: Unit,
+    /// The figure as the report shows it.
+    pub reported: f64,
+    /// The share of the understood calls, or of the sampled transactions, that was compared.
+    pub coverage: f64,
+    /// The report's figure for the compared part.
+    pub expected: f64,
+    pub observed: f64,
+    /// The greatest accepted difference between `expected` and `observed`.
+    pub tolerance: f64,
 }
 
-impl Skipped {
-    fn record(&mut self, reason: String) {
+/// The quantity that a figure measures.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Unit {
+    /// A fraction from 0 to 1.
+    Share,
+    Shards,
+}
+
+impl Calls {
+    pub(super) fn record(&mut self, reason: String) {
         self.calls += 1;
         self.first_reason.get_or_insert(reason);
     }
 }
 
-impl StatementCheck {
-    pub(super) fn record(&mut self, call: Call) {
-        match call {
-            Call::Compared { requests, simulator_shards } => {
-                self.record_comparison(requests, simulator_shards);
-            }
-            Call::Refused(reason) => self.refused.record(reason),
-            Call::NotCompared(reason) => self.not_compared.record(reason),
-        }
+impl Exception {
+    /// Whether the call needs more than its route says, so that the report is too favorable.
+    pub(super) fn is_worse_than_route(self) -> bool {
+        self >= Self::DifferentKeys
     }
 
-    fn record_comparison(&mut self, requests: Vec<Request>, simulator_shards: Option<u64>) {
-        // Before the first call, `None` is only the default. Afterwards, it means that some call's
-        // count was unknown, which makes the sum unknown for good.
-        let sum = if self.compared == 0 { Some(0) } else { self.simulator_shards };
-        self.simulator_shards = sum.zip(simulator_shards).map(|(sum, shards)| sum + shards);
-        self.compared += 1;
-        for request in &requests {
-            self.predicted_shards += request.predicted.len() as u64;
-            self.observed_shards += request.observed.len() as u64;
+    /// The exception as a clause about one call.
+    #[must_use]
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::NoIndexEntry => "no indexed value changed, so no lookup table was written",
+            Self::NoRow => "the write had no row for a shard",
+            Self::Contradiction => {
+                "the values rule out a table or a key, as NULL or a false condition does"
+            }
+            Self::NullKey => "IS NULL on the key selected the shard of the NULLs",
+            Self::OptionalFilter => "the values reduced an OR to its branch with the key",
+            Self::DifferentKeys => {
+                "parameters that the report takes for one key had different values"
+            }
+            Self::RepeatedKeyPart => {
+                "the listed keys agree in one column, which keeps PostgreSQL from hashing them"
+            }
+            Self::MovedKey => "the new key belongs to another shard, so the update failed",
         }
-        let mismatch = requests.into_iter().find(|request| request.predicted != request.observed);
-        if let Some(Request { predicted, observed }) = mismatch {
-            self.different += 1;
-            self.first_difference.get_or_insert(Difference { predicted, observed });
-        }
+    }
+}
+
+impl StatementCheck {
+    /// The number of calls that count in the figures.
+    #[must_use]
+    pub fn compared(&self) -> u64 {
+        self.observed_routes.values().sum()
+    }
+
+    /// Whether the sample has any call of the template.
+    pub(super) fn is_sampled(&self) -> bool {
+        self.compared() + self.not_compared.calls > 0 || !self.exceptions.is_empty()
     }
 
     #[must_use]
-    pub fn calls(&self) -> u64 {
-        self.compared + self.refused.calls + self.not_compared.calls
+    pub fn mean_observed_shards(&self) -> Option<f64> {
+        let calls: u64 = self.observed_shards.values().sum();
+        let by_count = self.observed_shards.iter();
+        let shards: u64 = by_count.map(|(shards, calls)| *shards as u64 * calls).sum();
+        (calls > 0).then(|| shards as f64 / calls as f64)
+    }
+}
+
+impl FigureCheck {
+    #[must_use]
+    pub fn is_confirmed(&self) -> bool {
+        (self.expected - self.observed).abs() <= self.tolerance
     }
 }
 
@@ -143,8 +192,10 @@ impl Verification {
         self.statements.iter().map(count).sum()
     }
 
-    /// Decides whether the run passed. A run that compared nothing fails, since it proves nothing.
+    /// Decides whether the run passed. A run that compared little fails, since it proves little.
     pub(super) fn conclude(&mut self) {
+        let compared = self.statements.iter().filter(|check| check.compared() > 0);
+        self.coverage = compared.fold(0.0, |sum, check| sum + check.share);
         let any_table = |test: fn(&TableCheck) -> bool| self.tables.iter().any(test);
         let has_sharded_rows = any_table(|table| {
             table.design.placement.has_key() && table.observed_rows.iter().any(|rows| *rows > 0)
@@ -153,8 +204,11 @@ impl Verification {
         if any_table(|table| table.predicted_rows != table.observed_rows) {
             failures.push("the rows per shard differ");
         }
-        if self.total(|check| check.different) > 0 {
-            failures.push("the shards touched differ");
+        if self.total(|check| check.different.calls) > 0 {
+            failures.push("the routes differ");
+        }
+        if !self.figures.iter().all(FigureCheck::is_confirmed) {
+            failures.push("the report's figures differ");
         }
         if any_table(|table| table.key_update == Some(KeyUpdate::Stranded)) {
             failures.push("a shard key update strands rows");
@@ -162,8 +216,8 @@ impl Verification {
         if !has_sharded_rows {
             failures.push("no rows of a sharded table were compared");
         }
-        if self.total(|check| check.observed_shards) == 0 {
-            failures.push("no statement that reaches a shard was compared");
+        if self.coverage < MIN_COVERAGE {
+            failures.push("the compared statements have less than half of the calls");
         }
         self.failures = failures.into_iter().map(String::from).collect();
         self.passed = self.failures.is_empty();

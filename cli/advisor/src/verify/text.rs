@@ -1,8 +1,10 @@
-//! Prints a `Verification` for the terminal: a table of rows per shard, a table of shards per call,
-//! the statements that need attention, and a summary.
+//! Prints a `Verification` for the terminal: the rows per shard, the routes, the statements that
+//! need attention, the report's figures, and a summary.
 
-use super::{Difference, KeyUpdate, Skipped, StatementCheck, TableCheck, Verification};
-use shardlab_advisor::export::quote;
+use super::{Calls, FigureCheck, KeyUpdate, StatementCheck, TableCheck, Unit, Verification};
+use shardlab_advisor::export::{quote, report::percent};
+use shardlab_advisor::model::Route;
+use shardlab_base::number::pluralize;
 use std::fmt::{Display, Formatter, Result};
 
 const SQL_WIDTH: usize = 76;
@@ -15,23 +17,17 @@ impl Display for Verification {
         writeln!(out, "{}\n\nRows per shard", self.engine)?;
         let header = ["", "table", "placement", "predicted", "observed", "key update"];
         write_table(out, header, self.tables.iter().map(table_row))?;
-        writeln!(out, "\nShards touched per call")?;
-        let header = ["", "calls", "predicted", "observed", "statement"];
-        let compared = self.statements.iter().filter(|check| check.compared > 0);
+        writeln!(out, "\nRoutes, with the mean number of shards")?;
+        let header = ["", "calls", "report", "observed", "statement"];
+        let compared = self.statements.iter().filter(|check| check.compared() > 0);
         write_table(out, header, compared.map(statement_row))?;
-        self.write_list(out, "First differences", |check| {
-            check.first_difference.as_ref().map(difference)
-        })?;
-        self.write_list(out, "Refused by the target", |check| skipped(&check.refused))?;
-        self.write_list(out, "Not compared", |check| match check.calls() {
-            0 => Some("the sample has no call of this statement".into()),
-            _ => skipped(&check.not_compared),
-        })?;
-        self.write_list(
-            out,
-            "Wider than in the simulator, which uses global indexes and lookup joins",
-            wider_routing,
-        )?;
+        self.write_list(out, "Differences", |check| reason(&check.different))?;
+        self.write_list(out, "Exceptions", exceptions)?;
+        self.write_list(out, "Not compared", not_compared)?;
+        writeln!(out, "\nFigures")?;
+        let header =
+            ["", "figure", "report", "coverage", "expected there", "observed", "tolerance"];
+        write_table(out, header, self.figures.iter().map(figure_row))?;
         writeln!(out)?;
         for note in &self.notes {
             writeln!(out, "{}", single_line(note))?;
@@ -60,20 +56,24 @@ impl Verification {
     }
 
     fn write_summary(&self, out: &mut Formatter<'_>) -> Result {
-        let refused = self.total(|check| check.refused.calls);
         writeln!(
             out,
-            "Calls: {} equal, {} different, {refused} refused, {} not compared.",
-            self.total(|check| check.compared - check.different),
-            self.total(|check| check.different),
+            "Calls: {} compared, {} different, {} with an exception, {} not compared.",
+            self.total(StatementCheck::compared),
+            self.total(|check| check.different.calls),
+            self.total(|check| check.exceptions.values().sum()),
             self.total(|check| check.not_compared.calls),
         )?;
+        let coverage = percent(self.coverage);
+        writeln!(out, "The compared statements have {coverage} of the understood calls.")?;
         if !self.passed {
             return write!(out, "FAILED: {}.", self.failures.join("; "));
         }
-        let caveat =
-            if refused > 0 { " Review the refused statements before migrating." } else { "" };
-        write!(out, "Passed: rows per shard and shards touched are as predicted.{caveat}")
+        write!(out, "Passed: the rows per shard, the routes and the figures are as reported.")?;
+        if self.statements.iter().any(|check| check.observed_routes.contains_key(&Route::Refused)) {
+            write!(out, " Change the refused statements before migrating.")?;
+        }
+        Ok(())
     }
 }
 
@@ -97,37 +97,66 @@ fn table_row(check: &TableCheck) -> [String; 6] {
 }
 
 fn statement_row(check: &StatementCheck) -> [String; 5] {
+    let with_shards = |routes: String, shards: Option<f64>| match shards {
+        Some(mean) => format!("{routes} ({mean:.2})"),
+        None => routes,
+    };
+    let reported_route = check.reported_route.map_or("", Route::keyword);
+    let is_refused = check.reported_route == Some(Route::Refused);
+    let observed_routes: Vec<_> =
+        check.observed_routes.keys().map(|route| route.keyword()).collect();
     [
-        mark(check.different == 0),
-        check.compared.to_string(),
-        per_call(check, check.predicted_shards),
-        per_call(check, check.observed_shards),
+        mark(check.different.calls == 0),
+        check.compared().to_string(),
+        with_shards(reported_route.into(), (!is_refused).then_some(check.reported_shards)),
+        with_shards(observed_routes.join(", "), check.mean_observed_shards()),
         abbreviate(&check.sql),
     ]
 }
 
-fn difference(Difference { predicted, observed }: &Difference) -> String {
-    format!("predicted shards {predicted:?}, observed {observed:?}")
+fn figure_row(figure: &FigureCheck) -> [String; 7] {
+    let format = |value: f64| match figure.unit {
+        Unit::Share => percent(value),
+        Unit::Shards => format!("{value:.2}"),
+    };
+    [
+        mark(figure.is_confirmed()),
+        figure.name.into(),
+        format(figure.reported),
+        percent(figure.coverage),
+        format(figure.expected),
+        format(figure.observed),
+        format!("± {}", format(figure.tolerance)),
+    ]
 }
 
-fn skipped(Skipped { calls, first_reason }: &Skipped) -> Option<String> {
+fn reason(Calls { calls, first_reason }: &Calls) -> Option<String> {
     let subject = if *calls == 1 { "call" } else { "calls, the first" };
     Some(format!("{calls} {subject}: {}", first_reason.as_ref()?))
 }
 
-/// A remark if the target touched more shards than the simulator's own planner did.
-fn wider_routing(check: &StatementCheck) -> Option<String> {
-    let simulated = check.simulator_shards.filter(|shards| *shards < check.observed_shards)?;
-    let [real, simulated] = [check.observed_shards, simulated].map(|total| per_call(check, total));
-    Some(format!("{real} shards per call instead of {simulated}"))
+fn exceptions(check: &StatementCheck) -> Option<String> {
+    let counts = check.exceptions.iter();
+    let remarks: Vec<String> = counts
+        .map(|(exception, calls)| {
+            format!("{}: {}", pluralize(*calls, "call"), exception.description())
+        })
+        .collect();
+    (!remarks.is_empty()).then(|| remarks.join("; "))
 }
 
-fn per_call(check: &StatementCheck, total: u64) -> String {
-    format!("{:.2}", total as f64 / check.compared as f64)
+fn not_compared(check: &StatementCheck) -> Option<String> {
+    if check.reported_route.is_none() {
+        Some("the analysis does not understand this statement".into())
+    } else if check.is_sampled() {
+        reason(&check.not_compared)
+    } else {
+        Some("the sample has no call of this statement".into())
+    }
 }
 
-fn mark(is_equal: bool) -> String {
-    if is_equal { "equal" } else { "DIFFERENT" }.into()
+fn mark(agrees: bool) -> String {
+    if agrees { "agrees" } else { "DIFFERS" }.into()
 }
 
 /// Also removes control characters, which the input could use to command the terminal.

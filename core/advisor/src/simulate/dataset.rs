@@ -12,7 +12,7 @@ use super::sample::{Sample, SampledCall};
 use crate::export::{Backfill, backfills, migrated_schema};
 use crate::input::instantiate;
 use crate::model::{Cell, Design, Schema};
-use alloc::{string::String, vec::Vec};
+use alloc::{format, string::String, vec::Vec};
 use shardlab_lab_sql::parts::shape::literal;
 use shardlab_sql::Value;
 use shardlab_sql_datagen::population::{State, project};
@@ -30,6 +30,12 @@ pub struct Statement {
     /// The position of the call's template in the workload.
     pub template: usize,
     pub sql: String,
+    /// The template with the changes that `sql` has. Each added key is a further parameter.
+    pub adapted_template: String,
+    /// The arguments of the call, followed by the added keys.
+    pub arguments: Vec<String>,
+    /// Whether the design has added key values, which the user's statement does not have.
+    pub has_added_keys: bool,
 }
 
 impl Dataset {
@@ -105,18 +111,29 @@ impl Migrated<'_> {
 
     fn statement(&self, sample: &Sample<'_>, sampled: &SampledCall) -> Statement {
         let SampledCall { call, inserted, may_conflict } = sampled;
+        let (scope, template) = (&sample.scope, call.template);
+        // A parameter without an argument stands for itself, so that no added key takes its number.
+        let mut arguments = call.arguments.clone();
+        let missing = arguments.len()..scope.templates[&template].parameters.len();
+        arguments.extend(missing.map(|position| format!("${}", position + 1)));
+        let own_arguments = arguments.len();
         let key = &mut |table: usize, number: usize, column: &str| {
             // If the statement has more rows than were reserved for it, the last one is reused.
             let rows = inserted.iter().filter(|reserved| reserved.table == table);
             let reserved = rows.take(number + 1).last();
             let value = reserved.and_then(|reserved| self.value(table, reserved.row, column));
-            literal(&value.unwrap_or(Value::Null))
+            arguments.push(literal(&value.unwrap_or(Value::Null)));
+            format!("${}", arguments.len())
         };
-        let scope = &sample.scope;
-        let template = call.template;
-        let sql = instantiate(scope.sql(template), &call.arguments);
         let mut rewrite =
             Rewrite { scope, design: self.design, ignores_conflicts: *may_conflict, key };
-        Statement { template, sql: rewrite.apply(template, sql) }
+        let adapted_template = rewrite.apply(template, scope.sql(template).into());
+        Statement {
+            template,
+            sql: instantiate(&adapted_template, &arguments),
+            adapted_template,
+            has_added_keys: arguments.len() > own_arguments,
+            arguments,
+        }
     }
 }

@@ -54,7 +54,7 @@ pub(super) struct Rewrite<'r> {
 }
 
 impl Rewrite<'_> {
-    /// Rewrites `sql`, which is the text of `template` with any arguments filled in.
+    /// Rewrites `sql`, which is the text of `template`, with or without its arguments.
     pub(super) fn apply(&mut self, template: usize, sql: String) -> String {
         let accesses = self.scope.templates[&template].accesses.iter();
         let inserts = accesses.filter(|access| access.operation == Operation::Insert);

@@ -6,14 +6,14 @@ use crate::servers::{Cleanup, MongoClient};
 use crate::verify::new_database_name;
 use bson::{Document, doc};
 
-/// Metadata queries fit in one batch of this size.
-const BATCH_SIZE: i32 = 10_000;
+/// The result of a query fits in one batch of this size.
+pub(super) const BATCH_SIZE: i32 = 10_000;
 
 /// A new database with a connection to it. The database goes away when this value is dropped.
 pub(super) struct Database {
     pub(super) client: MongoClient,
     pub(super) name: String,
-    shard_names: Vec<String>,
+    pub(super) shard_names: Vec<String>,
     _cleanup: Cleanup,
 }
 
@@ -112,7 +112,7 @@ impl Database {
     }
 }
 
-fn first_batch(reply: &Document) -> Result<Vec<Document>> {
+pub(super) fn first_batch(reply: &Document) -> Result<Vec<Document>> {
     documents(reply.get_document("cursor")?, "firstBatch")
 }
 

@@ -1,4 +1,4 @@
-//! Checks on a real MongoDB cluster that documents and queries go to the shards that the simulator
+//! Checks on a real MongoDB cluster that documents and queries go to the shards that the advisor
 //! predicts.
 //!
 //! The exported commands create and shard the collections in a temporary database. Each table's
@@ -6,43 +6,33 @@
 //! shard key follows, which must be refused or move the documents. If it succeeded in place, it
 //! would *strand* them on a shard where no query looks for them.
 //!
-//! MongoDB cannot run SQL, so each table that a statement reads becomes one `find` with that
-//! table's equalities and ranges. For example, `SELECT * FROM orders WHERE shop = 7` becomes a
-//! `find` on `orders` for `shop` equal to 7. Explaining the `find` shows which shards executed it,
-//! and these are compared with the prediction. The workload's writes are not applied.
+//! MongoDB cannot run SQL, so `requests` replaces each statement with the requests that an
+//! application would send, and asks mongos which shards execute them.
 
 mod database;
 mod documents;
+mod requests;
 
 pub use documents::to_bson;
 
-use super::outcome::{Call, Request};
-use super::scans::{Scan, parse, scans};
-use super::{Experiment, KeyUpdate, ServerSource, Shards, TableCheck, Verification, progress};
+use super::replay::replay;
+use super::{Experiment, KeyUpdate, ServerSource, TableCheck, TargetRun, progress};
 use crate::Result;
 use crate::servers::MongoDb;
-use bson::{Document, doc};
-use database::{Database, documents, strings};
-use documents::{document, filter};
-use shardlab_advisor::export::mongodb::{commands, name};
+use bson::doc;
+use database::Database;
+use documents::{ROW_NUMBER, document};
+use shardlab_advisor::export::mongodb::{LookupCollection, commands, lookup_collections, name};
 use shardlab_advisor::model::TableDesign;
 use shardlab_sql::catalog::Table;
 use std::collections::BTreeMap;
 
 const DOCUMENTS_PER_INSERT: usize = 500;
 const NOTES: [&str; 2] = [
-    "Each table of a statement is read by one find with its lookups and ranges, and the shards are \
-     added up.",
+    "Each statement stands for one request to each of its collections and lookup collections.",
     "Shards are numbered by hash range for each collection: MongoDB does not co-locate \
      collections.",
 ];
-
-/// The query on one table that stands for a part of a statement.
-struct Find {
-    table: String,
-    filter: Document,
-    predicted: Shards,
-}
 
 /// The database to which the export is applied.
 struct Deployment<'a> {
@@ -50,9 +40,10 @@ struct Deployment<'a> {
     database: Database,
     /// The shard names of each table, in the simulator's order.
     shard_orders: BTreeMap<String, Vec<String>>,
+    lookups: Vec<LookupCollection>,
 }
 
-pub(super) fn run(experiment: &Experiment<'_>, source: &ServerSource<'_>) -> Result<Verification> {
+pub(super) fn run(experiment: &Experiment<'_>, source: &ServerSource<'_>) -> Result<TargetRun> {
     let shards = experiment.advisor.options.shards;
     // Declared out here, because dropping it stops the temporary cluster.
     let temporary;
@@ -69,18 +60,17 @@ pub(super) fn run(experiment: &Experiment<'_>, source: &ServerSource<'_>) -> Res
     let needs_drop = matches!(source, ServerSource::Existing(_));
     let mut database = Database::create(&url, shards, needs_drop)?;
     let build = database.run(doc! { "buildInfo": 1 })??;
-    let mut deployment = Deployment { experiment, database, shard_orders: BTreeMap::new() };
+    let lookups = lookup_collections(&experiment.advisor.input.schema, experiment.design);
+    let mut deployment =
+        Deployment { experiment, database, shard_orders: BTreeMap::new(), lookups };
     progress("Applying the export and loading the rows");
     deployment.apply_export()?;
-    Ok(Verification {
+    let tables = experiment.tables().map(|design| deployment.check_table(design));
+    Ok(TargetRun {
         engine: format!("MongoDB {}, {shards} shards", build.get_str("version")?),
-        tables: experiment
-            .tables()
-            .map(|design| deployment.check_table(design))
-            .collect::<Result<_>>()?,
-        statements: experiment.replay(|_, sql| deployment.replay(sql))?,
+        tables: tables.collect::<Result<_>>()?,
+        replay: replay(experiment, |call| deployment.send_requests(call))?,
         notes: NOTES.map(String::from).into(),
-        ..Default::default()
     })
 }
 
@@ -112,9 +102,13 @@ impl Deployment<'_> {
         if table.is_reference() {
             rows[1..].fill(Vec::new());
         }
-        for batch in rows.concat().chunks(DOCUMENTS_PER_INSERT) {
-            let batch: Vec<_> =
-                batch.iter().map(|row| document(table, row, 0..table.columns.len())).collect();
+        let mut documents = Vec::new();
+        for (number, row) in (0_i64..).zip(rows.iter().flatten()) {
+            let mut fields = document(table, row, 0..table.columns.len());
+            fields.insert(ROW_NUMBER, number);
+            documents.push(fields);
+        }
+        for batch in documents.chunks(DOCUMENTS_PER_INSERT) {
             // An ordered insert waits for one shard after another.
             let reply = self
                 .database
@@ -134,7 +128,7 @@ impl Deployment<'_> {
 
     /// Gives the documents of one key a key from another shard, and counts whether a query by the
     /// new key finds them. The update is not undone, so the shards' documents must be counted
-    /// first. The replay is unaffected, because routing depends only on a query's filter.
+    /// first. The replay is unaffected, because a request is routed by its filter alone.
     fn probe_key_update(&mut self, table: &Table) -> Result<KeyUpdate> {
         let Some(rows) = self.experiment.distant_rows(table) else {
             return Ok(KeyUpdate::NotProbed);
@@ -153,56 +147,5 @@ impl Deployment<'_> {
             }
             _ => KeyUpdate::NotProbed,
         })
-    }
-
-    fn replay(&mut self, sql: &str) -> Result<Call> {
-        let finds = match self.predict(sql) {
-            Ok(finds) => finds,
-            Err(reason) => return Ok(Call::NotCompared(reason.to_string())),
-        };
-        let mut requests = Vec::new();
-        for Find { table, filter, predicted } in finds {
-            let find = doc! { "find": name(&table), "filter": filter };
-            match self.database.run(doc! { "explain": find, "verbosity": "executionStats" })? {
-                Ok(reply) => {
-                    let observed = self.executing_shards(&table, &reply)?;
-                    requests.push(Request { predicted, observed });
-                }
-                Err(reason) => return Ok(Call::Refused(without_values(&reason).into())),
-            }
-        }
-        Ok(Call::Compared { requests, simulator_shards: None })
-    }
-
-    /// The queries that stand for a statement. Fails if their shards cannot be predicted.
-    fn predict(&self, sql: &str) -> Result<Vec<Find>> {
-        let scans = scans(&self.experiment.cluster, &parse(sql)?)?;
-        if scans.is_empty() {
-            return Err("only lookups and ranges are replayed on MongoDB".into());
-        }
-        let predict = |mut scan: Scan| {
-            let filter = filter(&mut scan);
-            let shards = if scan.table.sharding.rule.has_key() {
-                scan.shards(self.experiment.advisor.options.shards)?
-            } else {
-                // `shard_order` numbers the one shard that stores an unsharded collection 0.
-                Shards::from([0])
-            };
-            if shards.is_empty() {
-                return Err("mongos sends a filter that cannot match to an arbitrary shard".into());
-            }
-            Ok(Find { table: scan.table.name.clone(), filter, predicted: shards })
-        };
-        scans.into_iter().map(predict).collect()
-    }
-
-    /// The shards that an `explain` reply names, by their numbers in the simulator.
-    fn executing_shards(&self, table: &str, explain: &Document) -> Result<Shards> {
-        let stages = explain.get_document("executionStats")?.get_document("executionStages")?;
-        let number =
-            |shard: &String| self.shard_orders.get(table)?.iter().position(|known| known == shard);
-        let names = strings(&documents(stages, "shards")?, "shardName")?;
-        let shards: Option<_> = names.iter().map(number).collect();
-        Ok(shards.ok_or("the cluster's shards changed during the run")?)
     }
 }

@@ -8,7 +8,7 @@ use crate::Result;
 use crate::verify::Experiment;
 use postgres::error::SqlState;
 use shardlab_advisor::export::migrated_schema;
-use shardlab_advisor::export::postgres::Setup;
+use shardlab_advisor::export::postgres::{Setup, unsharded_setup};
 use shardlab_advisor::export::quote::{identifier, identifiers};
 use shardlab_advisor::model::{Cell, Table};
 use std::io::Write;
@@ -33,6 +33,21 @@ impl Deployment {
     pub(super) fn create_tables(&mut self, setup: &Setup) -> Result<()> {
         for Script { database, statements } in self.scripts(&setup.shards, &setup.coordinator) {
             apply(database, setup.types.iter().chain(statements))?;
+        }
+        Ok(())
+    }
+
+    /// Creates the original tables and the views in the unsharded database.
+    pub(super) fn create_unsharded_tables(
+        &mut self,
+        experiment: &Experiment<'_>,
+        setup: &Setup,
+    ) -> Result<()> {
+        let original = unsharded_setup(&experiment.advisor.input.schema);
+        apply(&mut self.unsharded, original.types.iter().chain(&original.coordinator))?;
+        for sql in &setup.views {
+            // If a view fails here, the statements that use it do too, and are not compared.
+            let _ = self.unsharded.client.execute(sql, &[]);
         }
         Ok(())
     }

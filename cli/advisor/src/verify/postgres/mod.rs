@@ -1,4 +1,4 @@
-//! Checks on real PostgreSQL servers that rows and statements go to the shards that the simulator
+//! Checks on real PostgreSQL servers that rows and statements go to the shards that the advisor
 //! predicts.
 //!
 //! The export under test has one *coordinator*, whose tables are partitioned by hash, and which
@@ -9,15 +9,14 @@
 //! - The rows on each shard are counted, for comparison with the simulator's counts.
 //! - Some rows are given a shard key that belongs to another shard. postgres_fdw would update them
 //!   in place, and so *strand* them where no query looks. The export must prevent that.
-//! - `replay` runs the workload's statements, for which `predict` gives the expected shards.
+//! - `replay` runs the workload's statements, and observes the tables that each shard uses.
 
 mod database;
 mod load;
 pub(super) mod migration;
-mod predict;
 mod replay;
 
-use super::{Experiment, KeyUpdate, ServerSource, TableCheck, Verification, progress};
+use super::{Experiment, KeyUpdate, ServerSource, TableCheck, TargetRun, progress};
 use crate::Result;
 use crate::servers::Postgres;
 use database::{Database, describe};
@@ -35,9 +34,11 @@ const SERVER_SETTINGS: [&str; 3] =
 struct Deployment {
     coordinator: Database,
     shards: Vec<Database>,
+    /// Has the original tables without any rows, to tell whether sharding causes an error.
+    unsharded: Database,
 }
 
-pub(super) fn run(experiment: &Experiment<'_>, source: &ServerSource<'_>) -> Result<Verification> {
+pub(super) fn run(experiment: &Experiment<'_>, source: &ServerSource<'_>) -> Result<TargetRun> {
     let shards = experiment.advisor.options.shards;
     // Declared out here, because dropping it stops the temporary servers.
     let temporary;
@@ -49,9 +50,9 @@ pub(super) fn run(experiment: &Experiment<'_>, source: &ServerSource<'_>) -> Res
         ServerSource::Existing(urls) => database::parse_urls(urls, shards)?,
     };
     let needs_drop = matches!(source, ServerSource::Existing(_));
-    let verification = Deployment::create(&servers, needs_drop)
+    let run = Deployment::create(&servers, needs_drop)
         .and_then(|deployment| deployment.verify(experiment));
-    verification.map_err(|error| describe(&*error).into())
+    run.map_err(|error| describe(&*error).into())
 }
 
 impl Deployment {
@@ -61,10 +62,11 @@ impl Deployment {
         Ok(Self {
             coordinator: create(&servers[0])?,
             shards: servers[1..].iter().map(create).collect::<Result<_>>()?,
+            unsharded: create(&servers[0])?,
         })
     }
 
-    fn verify(mut self, experiment: &Experiment<'_>) -> Result<Verification> {
+    fn verify(mut self, experiment: &Experiment<'_>) -> Result<TargetRun> {
         let version: String =
             self.coordinator.client.query_one("SHOW server_version", &[])?.try_get(0)?;
         let engine =
@@ -80,8 +82,8 @@ impl Deployment {
         let tables = experiment.tables().map(|design| self.check_table(experiment, design));
         let tables = tables.collect::<Result<_>>()?;
         notes.extend(self.finish_setup(&setup)?);
-        let statements = self.replay(experiment)?;
-        Ok(Verification { engine, tables, statements, notes, ..Default::default() })
+        self.create_unsharded_tables(experiment, &setup)?;
+        Ok(TargetRun { engine, tables, replay: self.replay(experiment)?, notes })
     }
 
     fn check_table(

@@ -1,112 +1,170 @@
-//! Replays the workload on real PostgreSQL servers, to check that each statement reaches the shards
-//! that the simulator predicts.
+//! Runs the workload's calls on real PostgreSQL servers, and observes which tables each shard uses.
 //!
-//! Each statement runs in its own transaction, first on the simulator and then on the coordinator
-//! (see the parent module). postgres_fdw keeps a transaction open on every shard that a statement
-//! contacts, also from a trigger. Before the commit, each shard is therefore asked whether
-//! `pg_stat_activity` shows an open transaction. For example, a lookup by the shard key should
-//! leave exactly one shard with a transaction.
+//! Each call runs in its own transaction on the coordinator (see the parent module). postgres_fdw
+//! keeps a transaction open on every shard that the call contacts, be it for rows, for a trigger or
+//! only for an estimate. That transaction holds a lock on each table that it has used. Before the
+//! commit, each shard is therefore asked for its `pg_locks`. For example, a lookup of an order by
+//! its shard key should leave a lock on `orders` on exactly one shard.
 //!
-//! Later predictions depend on the rows, so both sides must keep the same data. A statement
-//! therefore commits on both sides or on neither. The simulator commits first, and if the
-//! coordinator's commit then fails, the whole run ends with that error.
+//! If the coordinator rejects a statement, the user's original statement is planned on a database
+//! with the original tables. The error is a refusal because of sharding only if that succeeds.
 //!
-//! A statement that the simulator cannot run is never sent, which keeps the administrative
-//! functions in a log away from the user's servers.
+//! Each call first runs on the simulated cluster, and is never sent if it fails there. That keeps
+//! the administrative functions in a log away from the user's servers. A call commits on both sides
+//! or on neither, so that their rows stay alike.
 
 use super::Deployment;
 use super::database::describe_server_error;
-use super::predict::{Prediction, Predictor, SerialValue};
 use crate::Result;
-use crate::verify::outcome::{Call, Request};
-use crate::verify::{Experiment, Shards, StatementCheck};
-use postgres::Statement;
+use crate::verify::Experiment;
+use crate::verify::call::PlannedCall;
+use crate::verify::comparison::Observation;
+use crate::verify::replay::{Replay, Response, replay};
+use postgres::error::{DbError, SqlState};
 use shardlab_advisor::export::fragment::logged_statement;
-use shardlab_advisor::export::quote::identifier;
+use shardlab_advisor::input::instantiate;
+use shardlab_advisor::simulate::describe_failure;
+use shardlab_routing::shape::Operation;
+use shardlab_sql::parse::parse;
+use shardlab_sql::parse::statement::Statement;
+use shardlab_sql::{Cluster, Dialect};
 
 const NOT_SENT: &str = "it cannot be parsed, or it calls an administrative function";
 
-/// Returns a row for each other session that has a transaction open in this database.
-const OPEN_TRANSACTIONS: &str = "SELECT FROM pg_stat_activity WHERE datname = current_database() \
-    AND backend_type = 'client backend' AND xact_start IS NOT NULL AND pid <> pg_backend_pid()";
+/// Returns the name of each table that another client has locked in this database.
+const LOCKED_TABLES: &str = "SELECT DISTINCT relname::text \
+    FROM pg_locks JOIN pg_class ON pg_class.oid = relation JOIN pg_stat_activity USING (pid) \
+    WHERE database = datid AND datname = current_database() AND backend_type = 'client backend' \
+    AND pid <> pg_backend_pid() AND relkind = 'r' AND relnamespace = 'public'::regnamespace";
 
-/// Sets the next value of the sequence in a column's default, even if the column does not own it.
-const RESTART_SEQUENCE: &str = "SELECT setval(seqrelid, $3, false) FROM pg_attribute \
-    JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum \
-    JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = pg_attrdef.oid \
-    JOIN pg_sequence ON seqrelid = refobjid AND $3 BETWEEN seqmin AND seqmax \
-    WHERE attrelid = to_regclass($1) AND attname = $2";
+/// The SQLSTATE classes of the errors that depend on a statement's text and not on its values:
+/// unsupported features, and violations of syntax or access rules.
+const PLANNING_ERROR_CLASSES: [&str; 2] = ["0A", "42"];
+
+/// The real servers and the simulated cluster during a replay.
+struct Session<'a> {
+    experiment: &'a Experiment<'a>,
+    deployment: &'a mut Deployment,
+    simulator: Cluster,
+    /// `LOCKED_TABLES`, as prepared on each shard.
+    probes: Vec<postgres::Statement>,
+}
 
 impl Deployment {
-    pub(super) fn replay(&mut self, experiment: &Experiment<'_>) -> Result<Vec<StatementCheck>> {
-        let probes =
-            self.shards.iter_mut().map(|shard| Ok(shard.client.prepare(OPEN_TRANSACTIONS)?));
-        let probes = probes.collect::<Result<Vec<_>>>()?;
-        let mut predictor = Predictor { experiment, cluster: experiment.cluster.clone() };
-        experiment.replay(|template, sql| {
-            // Both sides get the printed form, so they cannot disagree on where a string ends.
-            let sql = &match logged_statement(sql) {
-                Ok(printed) => printed,
-                Err(_) => return Ok(Call::NotCompared(NOT_SENT.into())),
-            };
-            predictor.run("BEGIN")?;
-            self.coordinator.client.batch_execute("BEGIN")?;
-            let call = match predictor.predict(template, sql) {
-                Ok(prediction) => self.observe(sql, prediction, &probes).or_else(as_refusal)?,
-                Err(reason) => Call::NotCompared(reason.to_string()),
-            };
-            // The simulator commits first. If that fails, the server can still roll back.
-            let commits = matches!(call, Call::Compared { .. }) && predictor.run("COMMIT").is_ok();
-            if !commits {
-                predictor.run("ROLLBACK")?;
-            }
-            self.coordinator.client.batch_execute(if commits { "COMMIT" } else { "ROLLBACK" })?;
-            Ok(call)
-        })
-    }
-
-    /// Runs a statement in the coordinator's open transaction. `probes` holds `OPEN_TRANSACTIONS`
-    /// as prepared on each shard.
-    fn observe(
-        &mut self,
-        sql: &str,
-        prediction: Prediction,
-        probes: &[Statement],
-    ) -> std::result::Result<Call, postgres::Error> {
-        let client = &mut self.coordinator.client;
-        // Both sides must draw the same keys from their sequences.
-        for SerialValue { table, column, value } in &prediction.serials {
-            client.execute(RESTART_SEQUENCE, &[&identifier(table), column, value])?;
-        }
-        // The extended protocol accepts only one statement.
-        client.execute(sql, &[])?;
-        if let Some(reason) = prediction.uncertainty {
-            return Ok(Call::NotCompared(reason.into()));
-        }
-        let mut observed = Shards::new();
-        for (index, (shard, probe)) in self.shards.iter_mut().zip(probes).enumerate() {
-            if shard.client.execute(probe, &[])? > 0 {
-                observed.insert(index);
-            }
-        }
-        let requests = vec![Request { predicted: prediction.shards, observed }];
-        Ok(Call::Compared { requests, simulator_shards: prediction.simulator_shards })
+    pub(super) fn replay(&mut self, experiment: &Experiment<'_>) -> Result<Replay> {
+        let probes = self.shards.iter_mut().map(|shard| Ok(shard.client.prepare(LOCKED_TABLES)?));
+        let probes = probes.collect::<Result<_>>()?;
+        let simulator = experiment.cluster.clone();
+        let mut session = Session { experiment, deployment: self, simulator, probes };
+        replay(experiment, |call| session.run_in_transaction(call))
     }
 }
 
-/// Turns the server's rejection of a statement into its outcome. A lost connection (SQLSTATE class
-/// 08) or a shutdown (57P) ends the run instead.
-fn as_refusal(error: postgres::Error) -> Result<Call> {
-    let is_outage = |code: &str| code.starts_with("08") || code.starts_with("57P");
-    match error.as_db_error() {
-        Some(refusal) if !is_outage(refusal.code().code()) => {
-            // Even a message about syntax or a name can quote an argument.
-            let reason = describe_server_error(refusal);
-            Ok(Call::Refused(match reason.split_once('"') {
-                Some((start, _)) => format!("{start}… (SQLSTATE {})", refusal.code().code()),
-                None => reason,
-            }))
+impl Session<'_> {
+    fn run_in_transaction(&mut self, call: &PlannedCall<'_>) -> Result<Response> {
+        // Both sides get the printed form, so they cannot disagree on where a string ends.
+        let Ok(sql) = logged_statement(&call.statement.sql) else {
+            return Ok(Response::Skipped(NOT_SENT.into()));
+        };
+        self.simulate("BEGIN")?;
+        if let Err(reason) = self.simulate(&sql) {
+            self.simulate("ROLLBACK")?;
+            return Ok(Response::Skipped(reason));
         }
-        _ => Err(error.into()),
+        self.deployment.coordinator.client.batch_execute("BEGIN")?;
+        // The extended protocol accepts only one statement.
+        let response = match self.deployment.coordinator.client.execute(&sql, &[]) {
+            Ok(rows) => Response::Ran(self.observe(counts_only_write(call, &sql).then_some(rows))?),
+            Err(error) => self.classify(call, error)?,
+        };
+        // The simulator commits first. If that fails, the server can still roll back.
+        let commits = matches!(response, Response::Ran(_)) && self.simulate("COMMIT").is_ok();
+        if !commits {
+            self.simulate("ROLLBACK")?;
+        }
+        let end = if commits { "COMMIT" } else { "ROLLBACK" };
+        self.deployment.coordinator.client.batch_execute(end)?;
+        Ok(response)
+    }
+
+    fn simulate(&mut self, sql: &str) -> std::result::Result<(), String> {
+        match self.simulator.run(sql) {
+            Ok(_) => Ok(()),
+            Err(error) => Err(format!("it failed in the simulator: {}", describe_failure(&error))),
+        }
+    }
+
+    /// Reads the locks of the coordinator's open transaction. A table that the schema does not have
+    /// is one of the export's lookup tables.
+    fn observe(&mut self, changed_rows: Option<u64>) -> Result<Observation> {
+        let mut observation = Observation { changed_rows, ..Observation::default() };
+        let tables = &self.experiment.design.tables;
+        let shards = self.deployment.shards.iter_mut().zip(&self.probes);
+        for (shard, (database, probe)) in shards.enumerate() {
+            for row in database.client.query(probe, &[])? {
+                let name: &str = row.try_get(0)?;
+                observation.servers.insert(shard);
+                if let Some(table) = tables.iter().position(|table| table.table == name) {
+                    observation.tables.entry(table).or_default().insert(shard);
+                } else {
+                    observation.writes_index = true;
+                }
+            }
+        }
+        Ok(observation)
+    }
+
+    /// Finds out whether sharding has caused an error. A lost connection (SQLSTATE class 08) or a
+    /// shutdown (57P) ends the run instead.
+    fn classify(&mut self, call: &PlannedCall<'_>, error: postgres::Error) -> Result<Response> {
+        let is_outage = |code: &str| code.starts_with("08") || code.starts_with("57P");
+        let rejection = match error.as_db_error() {
+            Some(rejection) if !is_outage(rejection.code().code()) => rejection,
+            _ => return Err(error.into()),
+        };
+        let (code, reason) = (rejection.code(), without_arguments(rejection));
+        let is_planning_error =
+            PLANNING_ERROR_CLASSES.iter().any(|class| code.code().starts_with(class));
+        // Only the message tells a partition constraint from one of the user's own checks.
+        let violates_partition = *code == SqlState::CHECK_VIOLATION
+            && rejection.message().ends_with("violates partition constraint");
+        Ok(if violates_partition && self.assigns_key(call) {
+            Response::KeyMoved
+        } else if violates_partition || (is_planning_error && self.runs_unsharded(call)) {
+            Response::Refused(reason)
+        } else {
+            Response::Skipped(format!("it failed for a reason other than sharding: {reason}"))
+        })
+    }
+
+    fn assigns_key(&self, call: &PlannedCall<'_>) -> bool {
+        let router = self.experiment.router();
+        call.shape.accesses.iter().any(|access| router.assigns_key(access))
+    }
+
+    /// Whether the unsharded database can plan the user's original statement.
+    fn runs_unsharded(&mut self, call: &PlannedCall<'_>) -> bool {
+        let template = &self.experiment.advisor.input.workload.templates[call.statement.template];
+        let original = logged_statement(&instantiate(&template.sql, &call.statement.arguments));
+        let client = &mut self.deployment.unsharded.client;
+        original.is_ok_and(|sql| client.execute(&format!("EXPLAIN {sql}"), &[]).is_ok())
+    }
+}
+
+/// Whether the number of rows that the server reports is that of the call's only write.
+fn counts_only_write(call: &PlannedCall<'_>, sql: &str) -> bool {
+    let writes = call.shape.accesses.iter().filter(|access| access.operation != Operation::Read);
+    let is_write = |statement: &Statement| !matches!(statement, Statement::Query(_));
+    writes.count() == 1
+        && parse(sql, Dialect::Postgres)
+            .is_ok_and(|parsed| parsed.iter().all(|parsed| is_write(&parsed.statement)))
+}
+
+/// Describes an error up to its first quote, since even a message about a name can quote an argument.
+fn without_arguments(error: &DbError) -> String {
+    let reason = describe_server_error(error);
+    match reason.split_once('"') {
+        Some((start, _)) => format!("{start}… (SQLSTATE {})", error.code().code()),
+        None => reason,
     }
 }

@@ -188,7 +188,7 @@ fn verification_runs_no_command() {
     let advisor = advisor(&input, Target::Postgres);
     let result = Experiment::new(&advisor).unwrap().run(&victim.rehearsal.as_servers()).unwrap();
     assert!(!victim.is_compromised());
-    let (sent, withheld) = (result.statements[0].compared, &result.statements[0].not_compared);
+    let (sent, withheld) = (result.statements[0].compared(), &result.statements[0].not_compared);
     assert_eq!((sent, withheld.calls), (1, 1), "{result}");
 }
 

@@ -207,8 +207,8 @@ fn verification_does_not_leak() {
         }
     };
     let result = experiment.run(&rehearsal.as_servers()).unwrap();
-    assert!(result.total(|check| check.different) > 0, "{result}");
-    assert!(result.total(|check| check.refused.calls) > 0, "{result}");
+    assert!(result.total(|check| check.different.calls) > 0, "{result}");
+    assert!(result.to_string().contains("the server refused a value"), "{result}");
     assert!(result.total(|check| check.not_compared.calls) > 0, "{result}");
     assert_no_secret("the text", &result.to_string());
     assert_no_secret("the JSON", &serde_json::to_string(&result).unwrap());

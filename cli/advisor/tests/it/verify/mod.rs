@@ -1,13 +1,16 @@
 //! `shardlab verify` against real servers.
 
-use shardlab_advisor::model::{Options, Pin, Placement, Target};
-use shardlab_advisor::simulate::Statement;
+mod applications;
+mod differential;
+mod report;
+
+use shardlab_advisor::model::{Options, Pin, Placement, Route, Target};
 use shardlab_advisor::{
     Advisor,
     input::{InMemoryFile, read_all},
 };
 use shardlab_advisor_cli::servers::{MongoClient, MongoDb, Package, Postgres};
-use shardlab_advisor_cli::verify::{Experiment, KeyUpdate, Servers, Verification};
+use shardlab_advisor_cli::verify::{Experiment, KeyUpdate, Servers, StatementCheck, Verification};
 use shardlab_test_scale::report_skipped;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -22,8 +25,7 @@ const SCHEMA: &str = "
     create table jobs (id int primary key, state text);";
 
 /// Each `#` becomes the number of the round.
-const STATEMENTS: [&str; 15] = [
-    "select * from orders where total >= # and total < #",
+const STATEMENTS: [&str; 14] = [
     "select * from users where id = # for update",
     "select * from users where email = 'u#' limit 1",
     "select * from orders where user_id > #",
@@ -58,34 +60,28 @@ fn advisor(target: Target) -> Advisor {
         InMemoryFile { name: "log.sql", bytes: log.as_bytes() },
     ])
     .unwrap();
-    let placed = |table: &str, placement| Pin {
-        table: table.into(),
-        placement: Some(placement),
-        ..Pin::default()
-    };
-    let keyed = |table, key: &str, indexes| Pin {
-        key: Some(vec![key.into()]),
-        global_indexes: Some(indexes),
-        ..placed(table, Placement::Sharded)
-    };
-    let plans = if target == Target::MongoDb { Placement::Unsharded } else { Placement::Reference };
-    let pins = vec![
-        keyed("users", "id", vec!["email".into()]),
-        keyed("orders", "user_id", Vec::new()),
-        placed("plans", plans),
-        placed("jobs", Placement::Unsharded),
-    ];
+    let plans = if target == Target::MongoDb { "plans=unsharded" } else { "plans=reference" };
+    let pins = ["users=id/email", "orders=user_id", plans, "jobs=unsharded"].map(pin).into();
     Advisor::new(input, Options { target, shards: SHARDS, pins, ..Options::default() }).unwrap()
 }
 
-/// Replays every statement exactly once, instead of a sample.
+/// Reads `table=reference`, `table=unsharded`, or a key with its global indexes, as in `users=id/email`.
+fn pin(choice: &str) -> Pin {
+    let (table, choice) = choice.split_once('=').unwrap();
+    let mut keyless = [Placement::Reference, Placement::Unsharded].into_iter();
+    let placement = keyless.find(|placement| placement.keyword() == choice);
+    let mut parts = choice.split('/');
+    let key = parts.next().filter(|_| placement.is_none());
+    Pin {
+        table: table.into(),
+        placement,
+        key: key.map(|columns| columns.split(',').map(String::from).collect()),
+        global_indexes: Some(parts.map(String::from).collect()),
+    }
+}
+
 fn experiment(advisor: &Advisor) -> Experiment<'_> {
-    let mut experiment = Experiment::new(advisor).unwrap();
-    let unused_templates = (100..100 + STATEMENTS.len()).cycle();
-    let statements =
-        unused_templates.zip(workload()).map(|(template, sql)| Statement { template, sql });
-    experiment.dataset.transactions = vec![statements.collect()];
-    experiment
+    Experiment::new(advisor).unwrap()
 }
 
 fn installed(package: Package) -> Option<PathBuf> {
@@ -105,9 +101,13 @@ fn created_databases(server: &Postgres) -> u64 {
     client.execute("select from pg_database where datname like 'shardlab%'", &[]).unwrap()
 }
 
-fn assert_passed(result: &Verification, compared_templates: u64) {
+fn assert_passed(result: &Verification) {
     assert!(result.passed, "{result}");
-    assert_eq!(result.total(|check| check.compared), compared_templates * ROUNDS, "{result}");
+    assert_eq!(
+        result.total(StatementCheck::compared),
+        STATEMENTS.len() as u64 * ROUNDS,
+        "{result}"
+    );
     let refusals =
         result.tables.iter().filter(|table| table.key_update == Some(KeyUpdate::Refused));
     assert_eq!(refusals.count(), 2, "{result}");
@@ -117,11 +117,7 @@ fn assert_wrong_hash_fails(advisor: &Advisor, servers: &Servers) {
     let mut experiment = experiment(advisor);
     experiment.cluster.run("alter table orders shard by hash (user_id) using citus").unwrap();
     let result = experiment.run(servers).unwrap();
-    assert_eq!(
-        result.failures,
-        ["the rows per shard differ", "the shards touched differ"],
-        "{result}"
-    );
+    assert_eq!(result.failures, ["the rows per shard differ", "the routes differ"], "{result}");
     assert!(!result.passed);
 }
 
@@ -158,20 +154,10 @@ fn connection_errors_omit_passwords() {
 fn postgres_routes_as_predicted_and_refuses_upserts() {
     let Some(_) = installed(Package::POSTGRES) else { return };
     let result = experiment(&advisor(Target::Postgres)).run(&Servers::default()).unwrap();
-    assert_passed(&result, 14);
-    assert_eq!(result.total(|check| check.refused.calls), ROUNDS, "{result}");
-}
-
-#[test]
-#[ignore = "full tier: needs PostgreSQL"]
-fn an_update_to_a_random_key_is_not_compared() {
-    let Some(_) = installed(Package::POSTGRES) else { return };
-    let advisor = advisor(Target::Postgres);
-    let mut random = experiment(&advisor);
-    let sql = "update users set email = gen_random_uuid()::text where id = 1".into();
-    random.dataset.transactions = vec![vec![Statement { template: 0, sql }]];
-    let result = random.run(&Servers::default()).unwrap();
-    assert!(result.to_string().contains("1 call: the server may generate a key"), "{result}");
+    assert_passed(&result);
+    let refused =
+        |check: &StatementCheck| *check.observed_routes.get(&Route::Refused).unwrap_or(&0);
+    assert_eq!(result.total(refused), ROUNDS, "{result}");
 }
 
 #[test]
@@ -190,8 +176,10 @@ fn planted_bugs_fail_and_leave_no_database_behind() {
             .iter_mut()
             .for_each(|statements| statements.retain(|sql| !sql.contains("ATTACH PARTITION")));
     };
-    let expected =
-        ["a shard key update strands rows", "no statement that reaches a shard was compared"];
+    let expected = [
+        "a shard key update strands rows",
+        "the compared statements have less than half of the calls",
+    ];
     assert_eq!(unguarded.run(&servers).unwrap().failures, expected);
 
     let mut invalid = experiment(&advisor);
@@ -207,7 +195,15 @@ fn mongodb_routes_as_predicted_and_detects_a_wrong_hash() {
     let Some(bin_dir) = installed(Package::MONGODB) else { return };
     let cluster = MongoDb::start(&bin_dir, SHARDS).unwrap();
     let (advisor, servers) = (advisor(Target::MongoDb), connect(cluster.url()));
-    assert_passed(&experiment(&advisor).run(&servers).unwrap(), 11);
+    assert_passed(&experiment(&advisor).run(&servers).unwrap());
+
+    let mut refusing = experiment(&advisor);
+    refusing.abilities.scatters_writes = false;
+    let result = refusing.run(&servers).unwrap().to_string();
+    assert!(
+        result.contains("the servers ran the statement") && result.contains("FAILED"),
+        "{result}"
+    );
 
     // A URL with options goes through pymongo.
     let relayed = format!("{}/?appName=test", cluster.url());
