@@ -10,11 +10,12 @@
 //!
 //! The crate root defines *batch*, *block* and *pipeline*.
 
-use crate::driver_queries;
 use crate::engine::{Engine, wait_for, yield_once};
 use crate::extended::Portal;
+use crate::grouping::{TransactionMode, Transactions};
 use crate::interrupt::has_passed;
-use crate::response::{error_response, protocol_error, unsupported};
+use crate::recorder::Recorder;
+use crate::response::{error_response, protocol_error, suggest_recording, unsupported};
 use crate::transaction::Transaction;
 use crate::transport::{Transport, is_cancelable};
 use crate::types::{Field, Format};
@@ -50,8 +51,8 @@ const REPORTED_VARIABLES: [&str; 12] = [
     "TimeZone",
 ];
 
-/// The protocol state of one client, which lives on the engine's thread. The modules `copy`,
-/// `engine`, `extended`, `response` and `transaction` each add methods to this type.
+/// The protocol state of one client, which lives on the engine's thread. The other modules that
+/// handle requests add their methods to this type.
 pub(crate) struct Connection<'e> {
     /// The engine that all connections share. A borrow must not be held across an `await`, since
     /// the other connections run in the meantime.
@@ -64,6 +65,8 @@ pub(crate) struct Connection<'e> {
     /// Encoded messages that have not yet been handed to the writer thread.
     pub(crate) output: BytesMut,
     pub(crate) transaction: Transaction,
+    /// Passes the calls to the report, grouped into transactions.
+    pub(crate) grouping: Transactions<Recorder<'e>>,
     /// The open portals by name. The unnamed portal has the empty name.
     pub(crate) portals: BTreeMap<String, Portal>,
     /// The SQL text that the position of an error refers to.
@@ -85,6 +88,7 @@ impl<'e> Connection<'e> {
             message_number: 0,
             output: BytesMut::new(),
             transaction: Transaction::default(),
+            grouping: Transactions::new(TransactionMode::Server, Recorder::new(engine)),
             portals: BTreeMap::new(),
             source: Rc::default(),
             reported_variables: None,
@@ -97,7 +101,7 @@ impl<'e> Connection<'e> {
     /// transaction.
     pub(crate) async fn serve(mut self) {
         let result = self.handle_requests().await;
-        self.end_transaction();
+        self.end_transaction(/* is_commit */ false);
         self.cluster().close_session(self.id);
         if let Err(error) = result {
             self.send(&error_response("FATAL", &error, ""));
@@ -125,7 +129,7 @@ impl<'e> Connection<'e> {
                 }
                 request if request.is_extended_query() => {
                     if let Err(error) = self.extended_request(request).await {
-                        self.fail(&error);
+                        self.fail(error);
                         self.awaits_sync = true;
                         self.flush().await;
                     }
@@ -185,7 +189,8 @@ impl<'e> Connection<'e> {
                 _ => settings.push(StartupSetting { name, value }),
             }
         }
-        let variables = Variables::for_client(self.id, user, database.unwrap_or(user), &settings)?;
+        let variables = Variables::for_client(self.id, user, database.unwrap_or(user), &settings)
+            .map_err(suggest_recording)?;
         *self.cluster().variables(self.id) = Rc::new(variables);
         // A client that asks for a newer minor version or for protocol extensions (`_pq_.`) is told
         // that the server speaks only version 3.0, without those extensions.
@@ -202,7 +207,7 @@ impl<'e> Connection<'e> {
     /// Runs the statements of a Query message in order, and stops at the first error. The whole
     /// text is parsed first, so nothing runs if any statement has a syntax error.
     async fn simple_query(&mut self, text: &str) -> SqlResult<()> {
-        let substitute = driver_queries::substitute(text, self.cluster().gateway().catalog());
+        let substitute = self.substitute_driver_query(text);
         let text = substitute.as_deref().unwrap_or(text);
         self.source = text.into();
         let statements =
@@ -213,6 +218,9 @@ impl<'e> Connection<'e> {
         for ParsedStatement { statement, span } in &statements {
             let text = &text[span.start as usize..span.end as usize];
             let is_batched = statements.len() > 1;
+            if !is_batched {
+                self.check_explicit_block(statement)?;
+            }
             let reply = self.run_statement(statement, text, is_batched).await?;
             let columns = reply.columns.iter().zip(&reply.column_types);
             let fields: Vec<_> = columns
@@ -232,22 +240,22 @@ impl<'e> Connection<'e> {
 
     /// Aborts the session's transaction and sends the error. A warning precedes the error if the
     /// batch has run DDL, which stays in effect.
-    fn fail(&mut self, error: &SqlError) {
+    fn fail(&mut self, error: SqlError) {
         self.cluster().fail_session(self.id);
         if self.batch_has_ddl {
             self.send_warning(&unsupported("rolling back DDL"));
         }
-        self.send(&error_response("ERROR", error, &self.source));
+        self.send(&error_response("ERROR", &suggest_recording(error), &self.source));
     }
 
     /// Ends a simple query or a pipeline, and tells the client to send the next.
     async fn finish_cycle(&mut self, result: SqlResult<()>) {
         // Failing first makes an implicit block roll back instead of committing.
         if let Err(error) = result {
-            self.fail(&error);
+            self.fail(error);
         }
         if let Err(error) = self.end_implicit_block().await {
-            self.fail(&error);
+            self.fail(error);
         }
         let status = match self.block() {
             Some(block) if block.has_failed => TransactionStatus::Error,
@@ -280,6 +288,13 @@ impl<'e> Connection<'e> {
                 self.send(&ParameterStatus::new(name.into(), value.into()));
             }
         }
+    }
+}
+
+impl Drop for Connection<'_> {
+    /// Records the transaction of a client that is still connected when the server stops.
+    fn drop(&mut self) {
+        self.end_transaction(/* is_commit */ false);
     }
 }
 

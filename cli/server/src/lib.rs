@@ -10,13 +10,16 @@
 //!
 //! - `transport` reads the message from the socket and queues it for the engine's thread.
 //! - `connection` dispatches it, and handles simple queries. `extended` handles prepared
-//!   statements. Both use `driver_queries` to replace the catalog queries that drivers send.
-//! - `transaction` manages the transaction block around each statement, passes COPY to `copy`, and
-//!   records the statement in the `report`.
+//!   statements, with `cursors` for the portals that DECLARE opens. Both protocols use
+//!   `driver_queries` to replace the catalog queries that drivers send.
+//! - `transaction` manages the transaction block around each statement, and passes COPY to
+//!   `copy`.
 //! - `engine` runs the statement on the cluster, where `interrupt` can end it early.
+//! - `recorder` classifies the statement for the `report`, and `grouping` finds its transaction.
 //! - `response` buffers the reply, whose values are encoded by `types`, `binary` and `numeric`.
 //!
-//! `wire` offers parts of the protocol to the proxy of `shardlab record`.
+//! `grouping` and `wire`, which has parts of the protocol, also serve the proxy of `shardlab
+//! record`.
 //!
 //! The modules share these terms:
 //!
@@ -25,16 +28,19 @@
 //!   opened it with BEGIN, and *implicit* if the server opened it.
 //! - A *pipeline* is a sequence of extended protocol messages that ends with Sync.
 //! - A *batch* is one simple query, which may contain several statements, or one pipeline.
-//! - A statement *scatters* if its plan reads every shard.
+//! - A *call* is one execution of a query or a write.
 
 mod binary;
 mod connection;
 mod copy;
+mod cursors;
 mod driver_queries;
 mod engine;
 mod extended;
+pub mod grouping;
 mod interrupt;
 mod numeric;
+mod recorder;
 mod report;
 mod response;
 mod transaction;
@@ -42,11 +48,10 @@ mod transport;
 mod types;
 pub mod wire;
 
-pub use report::Report;
-
 use connection::Connection;
 use engine::Engine;
 use shardlab_sql::Cluster;
+use shardlab_sql::routing::Tally;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::cell::RefCell;
 use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
@@ -117,7 +122,7 @@ impl Server {
     /// Serves clients until the server is stopped, and returns the report. The calling thread
     /// becomes the engine's thread.
     #[must_use]
-    pub fn run(self, cluster: Cluster) -> Report {
+    pub fn run(self, cluster: Cluster) -> Tally {
         let (sender, accepted) = mpsc::channel();
         let engine_thread = thread::current();
         thread::spawn(move || transport::accept(&self.listener, &sender, &engine_thread));

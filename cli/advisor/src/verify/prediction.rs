@@ -138,6 +138,9 @@ impl<'a> Predictor<'a> {
                 self.prediction.depends_on_rows |= keys == Keys::Several;
                 self.add_keys(access, values.iter().map(|value| vec![value.clone()]).collect());
             }
+            (Reach::Join { keys: Keys::One, .. } | Reach::Index { keys: Keys::One, .. }, _) => {
+                self.shards_of(access).unknown += 1;
+            }
             // The rows decide on the shards. Those of a co-located access are also limited by its
             // partner's, which the check of the whole route covers.
             _ => {

@@ -9,12 +9,14 @@
 //!
 //! The tracker passes a request here only after the server has answered it.
 
-use super::action::{Action, arguments, has_misread_quotes, split_statements};
+use super::action::{Action, arguments, split_statements};
+use super::event_log::{EventLog, held_bytes, ungrouped_call};
 use super::fields::Fields;
 use super::framer::{Message, OutOfStep};
 use super::names::NameTable;
-use super::transactions::{TransactionMode, Transactions};
+use super::quotes::may_be_misread;
 use crate::{Event, UnanalyzedReason};
+use shardlab_server::grouping::{TransactionMode, Transactions};
 use std::sync::Arc;
 
 /// The SQLSTATE classes of errors that befall valid statements: constraint violations, deadlocks
@@ -69,7 +71,7 @@ pub(super) struct Session {
     query: Result<std::vec::IntoIter<String>, UnanalyzedReason>,
     /// The setting `standard_conforming_strings`.
     has_standard_strings: bool,
-    transactions: Transactions,
+    transactions: Transactions<EventLog>,
 }
 
 impl Session {
@@ -79,13 +81,13 @@ impl Session {
             portals: NameTable::new(),
             query: Ok(Vec::new().into_iter()),
             has_standard_strings: true,
-            transactions: Transactions::new(mode),
+            transactions: Transactions::new(mode, EventLog::default()),
         }
     }
 
     /// The events that have yet to be consumed.
     pub(super) fn events(&mut self) -> &mut Vec<Event> {
-        &mut self.transactions.events
+        &mut self.transactions.sink.events
     }
 
     pub(super) fn skip(&mut self, reason: UnanalyzedReason) {
@@ -206,7 +208,7 @@ impl Session {
         }
         let sql = fields.string().and_then(|bytes| str::from_utf8(bytes).ok());
         sql.filter(|sql| self.has_standard_strings || !sql.contains('\\'))
-            .filter(|sql| !has_misread_quotes(sql))
+            .filter(|sql| !may_be_misread(sql))
             .ok_or(UnanalyzedReason::Unreadable)
     }
 
@@ -229,7 +231,11 @@ impl Session {
         }
         match action {
             Action::Call(call) => match arguments(&call.slots, parameters) {
-                Some(arguments) => self.transactions.add_call(call.template.clone(), arguments),
+                Some(arguments) => {
+                    let call = ungrouped_call(call.template.clone(), arguments);
+                    let bytes = held_bytes(&call);
+                    self.transactions.add_call(call, bytes);
+                }
                 None => self.skip(UnanalyzedReason::Unreadable),
             },
             Action::Execute { name, arguments } => {
@@ -237,6 +243,8 @@ impl Session {
                 return self.apply(&action, &[], outcome);
             }
             Action::Unanalyzed(reason) => self.skip(*reason),
+            // A COMMIT also ends its block if it fails, for example on a deferred constraint.
+            Action::Commit => self.transactions.end(/* is_commit */ true),
             _ => {}
         }
         if let Outcome::Succeeded { command_tag } = outcome {
@@ -270,7 +278,6 @@ impl Session {
     }
 
     fn update_transaction(&mut self, action: &Action, command_tag: &[u8]) {
-        // The COMMIT of a failed block has the tag ROLLBACK.
         let is_commit = matches!(command_tag, b"COMMIT" | b"PREPARE TRANSACTION");
         match action {
             Action::Begin if is_commit || command_tag == b"ROLLBACK" => {
@@ -278,7 +285,7 @@ impl Session {
                 self.transactions.begin();
             }
             Action::Begin => self.transactions.begin(),
-            Action::End => self.transactions.end(is_commit),
+            Action::Rollback => self.transactions.end(/* is_commit */ false),
             // The COMMIT may be a part of a script that is unreadable as a whole.
             Action::Unanalyzed(_) if is_commit => self.transactions.end(is_commit),
             Action::Savepoint(name) => self.transactions.open_savepoint(name),

@@ -19,10 +19,15 @@ pub(crate) struct TestServer {
 impl TestServer {
     /// Has four shards, and a table `t` with the IDs 1 to 20.
     pub(crate) fn start() -> Self {
+        Self::with_shards(4)
+    }
+
+    /// Like `start`, but with this many shards.
+    pub(crate) fn with_shards(shards: usize) -> Self {
         let server = Server::bind("127.0.0.1:0").unwrap();
         let (address, stop) = (server.address(), server.stop_flag());
         let thread = thread::spawn(move || {
-            let mut cluster = Cluster::new(Settings { shards: 4, ..Settings::default() });
+            let mut cluster = Cluster::new(Settings { shards, ..Settings::default() });
             cluster.run("create table t (id int primary key, n int)").unwrap();
             cluster.run("insert into t select i, 0 from generate_series(1, 20) i").unwrap();
             server.run(cluster).to_string()
@@ -39,7 +44,7 @@ impl TestServer {
     pub(crate) fn open(&self) -> Client {
         let socket = TcpStream::connect(self.address).unwrap();
         socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-        Client { socket, key: Vec::new() }
+        Client { socket, key: Vec::new(), details: String::new() }
     }
 
     pub(crate) fn connect(&self) -> Client {
@@ -57,6 +62,18 @@ pub(crate) fn query(sql: &str) -> Vec<u8> {
     frame("Q", format!("{sql}\0").as_bytes())
 }
 
+/// The first `count` values in the body of a DataRow, none of which may be NULL.
+fn leading_values(body: &[u8], count: usize) -> Vec<String> {
+    let mut rest = &body[size_of::<u16>()..];
+    let next_value = |_| {
+        let (length, tail) = rest.split_first_chunk().unwrap();
+        let (value, tail) = tail.split_at(u32::from_be_bytes(*length) as usize);
+        rest = tail;
+        String::from_utf8_lossy(value).into_owned()
+    };
+    (0..count).map(next_value).collect()
+}
+
 /// A message from the server, without its length prefix.
 struct BackendMessage {
     tag: u8,
@@ -68,6 +85,8 @@ pub(crate) struct Client {
     pub(crate) socket: TcpStream,
     /// The body of BackendKeyData.
     pub(crate) key: Vec<u8>,
+    /// The bodies of the errors, warnings and row descriptions so far, which `receive` abridges.
+    pub(crate) details: String,
 }
 
 impl Client {
@@ -82,6 +101,18 @@ impl Client {
 
     pub(crate) fn run(&mut self, sql: &str) -> String {
         self.exchange(&query(sql))
+    }
+
+    /// The kind, the number of calls and the text of each row of `SHOW shardlab.report`.
+    pub(crate) fn report(&mut self) -> Vec<String> {
+        self.send(&query("show shardlab.report"));
+        let mut rows = Vec::new();
+        while let Some(message) = self.read_message().filter(|message| message.tag != b'Z') {
+            if message.tag == b'D' {
+                rows.push(leading_values(&message.body, 3).join(" | "));
+            }
+        }
+        rows
     }
 
     /// Lists single-column rows, command tags and SQLSTATEs, up to the connection's next state.
@@ -116,6 +147,9 @@ impl Client {
         self.socket.read_exact(&mut body).ok()?;
         if tag == b'K' {
             self.key.clone_from(&body);
+        }
+        if matches!(tag, b'E' | b'N' | b'T') {
+            self.details += &String::from_utf8_lossy(&body);
         }
         Some(BackendMessage { tag, body })
     }

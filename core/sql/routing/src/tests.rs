@@ -91,8 +91,8 @@ const ROUTES: &str = "
     one one one one sev  select * from customers c where id = $1 and not exists (select 1 from orders where customer_id = c.id)
     sev sca ref sev sev  select * from orders o join products p on p.id = o.product_id where customer_id = $1
     sca sca ref sca sca  select * from products p left join orders o on p.id = o.product_id and customer_id = $1
-    sev sca sca sev sev  select * from products where id in (select product_id from orders where customer_id = $1)
-    sev sca ref sev sev  select * from products p where exists (select 1 from orders where product_id = p.id and customer_id = $1)
+    sca sca sca sev sev  select * from products where id in (select product_id from orders where customer_id = $1)
+    sca sca ref sev sev  select * from products p where exists (select 1 from orders where product_id = p.id and customer_id = $1)
     sca sca ref sca sca  select * from products p where not exists (select 1 from orders where product_id = p.id and customer_id = $1)
     sca sca sca sca sca  select * from settings s join products p on p.id = s.value
     sca sca ref sca sca  select * from orders where total > $1 for update
@@ -100,6 +100,7 @@ const ROUTES: &str = "
     one one one one sev  select * from orders o right join customers c on o.customer_id = c.id where c.id = $1
     one one one one sev  select * from customers c full join orders o on o.customer_id = c.id where c.id = $1
     sca sca sca sca sca  select * from customers c left join orders o on o.customer_id = c.id and c.id = $1
+    one sca one one sev  select * from customers c join orders o on o.customer_id = c.id where c.id = any (array[$1])
     one sca one one one  select * from customers where id is not distinct from $1
     one sca one one one  select * from customers where id = current_setting($1)::int
     one one one one one  select * from customers where id = abs($1 + $2)
@@ -130,7 +131,7 @@ const ROUTES: &str = "
     con one one one one  insert into orders values ($1, $2, $3, $4)
     con con con con con  insert into customers values ($1, $2, $3)
     one one one one one  update customers set name = $2 where id = $1
-    con con con ref ref  update customers set id = $2 where id = $1
+    sev con con ref ref  update customers set id = $2 where id = $1
     ind ind ind ind ind  delete from customers where id = $1
     con one one one one  delete from products where id = $1
     sca sca sca sca ref  update orders set total = $2 where id = $1
@@ -208,6 +209,7 @@ fn a_transaction_is_judged_by_its_keys_and_not_by_their_shards() {
     // Equal values in tables that are not co-located are a coincidence.
     assert!(writes_several(&[(rename, &["1", "'a'"]), (reprice, &["1", "5"])]));
     assert!(!writes_several(&[(new_product, &["5"]), (reprice, &["7", "6"])]));
+    assert!(writes_several(&[(reprice, &["7", "6"]), (new_product, &["5"])]));
     assert!(writes_several(&[(new_product, &["5"]), (new_product, &["5"])]));
 }
 
@@ -234,4 +236,34 @@ Scatter: 2 of 3
     Add orders.customer_id = ? if it is known; otherwise keep a lookup table by id.
 ";
     assert_eq!(counted.to_string(), expected);
+}
+
+#[test]
+fn batches_are_grouped_whatever_their_casts_and_constants() {
+    let counted = tally(&[
+        &[("insert into products values ($1::int, $2), ($3::int, NULL)", &[])],
+        &[("insert into products values ($1::int, NULL), ($2::int, $3), ($4::int, DEFAULT)", &[])],
+        &[("select * from orders where total is null", &[])],
+        &[("select * from orders where total is true", &[])],
+    ]);
+    assert_eq!(counted.entries(Category::Statement(Route::SeveralKeys)).len(), 1);
+    assert_eq!(counted.entries(Category::Statement(Route::Scatter)).len(), 2);
+}
+
+#[test]
+fn a_report_abbreviates_only_a_plain_list_of_columns() {
+    let columns = "orders.customer_id, orders.id, orders.product_id";
+    let counted = tally(&[
+        &[(&alloc::format!("select {columns} from orders"), &[])],
+        &[(&alloc::format!("select {columns}, now() from orders"), &[])],
+    ]);
+    let report = counted.to_string();
+    assert!(report.contains("select ... from orders") && report.contains("now()"), "{report}");
+}
+
+#[test]
+fn a_report_shows_both_ends_of_a_long_statement() {
+    let sql = alloc::format!("select * from orders where id in ({}$1) limit 9", "$1, ".repeat(300));
+    let report = tally(&[&[(&sql, &[])]]).to_string();
+    assert!(report.len() < sql.len() && report.contains("$1) limit 9"), "{report}");
 }

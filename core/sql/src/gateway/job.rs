@@ -234,7 +234,7 @@ impl Job {
             // have replied.
             let may_commit =
                 is_in_doubt || has_job || self.controls_job || self.trace.commit.is_some();
-            cx.session.release_saved_variables(/* is_rolled_back */ !may_commit);
+            cx.session.release_transaction_state(/* is_rolled_back */ !may_commit);
             may_commit
         })
     }
@@ -281,7 +281,7 @@ impl Job {
         }
         if matches!(step, Ok(JobStep::Done(_)) | Err(_)) {
             self.trace = cx.session.end_statement();
-            cx.session.release_saved_variables(/* is_rolled_back */ step.is_err());
+            cx.session.release_transaction_state(/* is_rolled_back */ step.is_err());
         }
         step
     }
@@ -422,7 +422,7 @@ impl Job {
                     cx.session.txn.finish_substatement(reply)?
                 }
                 JobState::Done(reply) => match self.after_result(cx, reply)? {
-                    JobState::Done(reply) => return Ok(self.finish(cx, reply)),
+                    JobState::Done(reply) => return self.finish(cx, reply),
                     next => next,
                 },
                 JobState::Exit => return Ok(JobStep::Done(Reply::default())),
@@ -431,11 +431,11 @@ impl Job {
     }
 
     /// Completes the client's reply with the column types and the traffic.
-    fn finish(&mut self, cx: &mut SessionContext<'_>, reply: Reply) -> JobStep {
+    fn finish(&mut self, cx: &mut SessionContext<'_>, reply: Reply) -> SqlResult<JobStep> {
         let mut column_types = core::mem::take(&mut self.column_types);
         column_types.resize(reply.columns.len(), Type::Text);
         let reply = Reply { traffic: self.traffic, column_types, ..reply };
-        JobStep::Done(cx.session.txn.cursors.capture(reply))
+        cx.session.cursors.capture(reply, cx.gateway.settings.memory_limit).map(JobStep::Done)
     }
 
     /// Builds a round from the shard requests and any queued metadata requests, and records the
@@ -496,7 +496,8 @@ impl Job {
             .statement_catalog
             .get_or_insert_with(|| Rc::clone(&cx.gateway.committed_catalog));
         let catalog_version = catalog.version;
-        if !is_foreign_key_action && cx.session.txn.compound.is_none() {
+        let is_client_statement = !is_foreign_key_action && cx.session.txn.compound.is_none();
+        if is_client_statement {
             let Session { txn, trace, .. } = &mut *cx.session;
             *trace = TxnTrace {
                 txn: txn.id,
@@ -507,6 +508,9 @@ impl Job {
             };
         }
         let state = cx.plan_next_part(statement)?;
+        if is_client_statement {
+            cx.check_scatter(statement)?;
+        }
         if !is_foreign_key_action && !cx.session.txn.is_in_substatement() {
             self.column_types = state.result_columns().types.to_vec();
         }
@@ -515,7 +519,7 @@ impl Job {
             state => return Ok(state),
         };
         if !is_foreign_key_action {
-            self.traffic.scatters |= cx.check_scatter(&read)?;
+            self.traffic.scatters |= read.distributed_plan().scatters(&cx.gateway.catalog);
             let keeps_plan = cx.gateway.settings.keep_explain_trees;
             self.plan = keeps_plan.then(|| Rc::new(read.explain_tree().clone()));
         }

@@ -28,7 +28,9 @@ use shardlab_sql::catalog::Table;
 use std::collections::BTreeMap;
 
 const DOCUMENTS_PER_INSERT: usize = 500;
-const NOTES: [&str; 2] = [
+const NOTES: [&str; 3] = [
+    "A write with several keys is taken to run in a transaction. Outside one, mongos sends it to \
+     every shard.",
     "Each statement stands for one request to each of its collections and lookup collections.",
     "Shards are numbered by hash range for each collection: MongoDB does not co-locate \
      collections.",

@@ -93,8 +93,8 @@ fn fails_if_the_switch_does_not_wait_for_a_lagging_shard() {
     let lock_without_waiting = "
         PERFORM shardlab.ask('shard_0', 'ALTER SUBSCRIPTION shardlab_forward_shard_0 DISABLE');
         PERFORM pg_sleep(1);
-        CALL shardlab.open_connection('gate', writable);
-        PERFORM shardlab.ask('gate', 'BEGIN; LOCK TABLE shardlab.gate');";
+        CALL shardlab.open_connection(shardlab.gate_of(writable), writable);
+        PERFORM shardlab.ask(shardlab.gate_of(writable), 'BEGIN; LOCK TABLE shardlab.gate');";
     let bug = PlantedBug { file: "migration-switch.sql", old: PAUSE, new: lock_without_waiting };
     assert_fails(&bug, LOST_ON_THE_WAY);
 }
@@ -102,7 +102,7 @@ fn fails_if_the_switch_does_not_wait_for_a_lagging_shard() {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn fails_if_the_way_back_drops_the_targets_writes() {
-    let old = "CALL shardlab.replicate_back();\n        CALL shardlab.hand_over('coordinator', 'source');";
+    let old = "CALL shardlab.reverse_streams();\n        CALL shardlab.hand_over('target');";
     let new = "CALL shardlab.drop_streams('reverse'); PERFORM pg_sleep(1);
         PERFORM shardlab.ask('coordinator', 'LOCK shardlab.gate; CALL shardlab.close_gate()');";
     let bug = PlantedBug { file: "migration-switch.sql", old, new };
@@ -122,7 +122,7 @@ fn fails_if_the_sequences_stay_behind() {
 fn the_checksums_find_a_corrupted_row() {
     // One shard's copy of a reference table keeps its number of rows.
     let old = "SET standard_conforming_strings = on;";
-    let new = "UPDATE plans SET price = price + 1;";
+    let new = "SET shardlab.allow_writes = on; UPDATE plans SET price = price + 1;";
     let bug = PlantedBug { file: "shard-1-after-load.sql", old, new };
     assert_fails(&bug, "compare failed: the checksums differ: plans");
 }

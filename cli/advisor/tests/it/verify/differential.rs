@@ -8,7 +8,9 @@ use shardlab_advisor_cli::servers::Package;
 use shardlab_advisor_cli::verify::{Exception, Experiment, Servers, StatementCheck, Verification};
 use std::{fs, path::Path};
 
-const ROUNDS: u64 = 6;
+const MIN_ROUNDS: usize = 6;
+/// A shorter file would be read as a list of statements, whose arguments do not count.
+const MIN_LOG_LENGTH: usize = 100;
 
 /// A line of `statements.txt`.
 struct Case {
@@ -27,12 +29,17 @@ fn parse_cases(text: &str) -> Vec<Case> {
     pairs.map(|(outcome, sql)| Case { outcome: outcome.into(), sql: sql.trim().into() }).collect()
 }
 
+fn rounds(cases: &[Case]) -> usize {
+    MIN_LOG_LENGTH.div_ceil(cases.len()).max(MIN_ROUNDS)
+}
+
 /// An advisor for a log that has every case once in each round.
 fn advisor(cases: &[Case], target: Target) -> Advisor {
-    let round = |number: u64| {
+    let round = |number: usize| {
         cases.iter().map(move |case| case.sql.replace('#', &number.to_string()) + ";\n")
     };
-    let (schema, log) = (fixture("schema.sql"), (1..=ROUNDS).flat_map(round).collect::<String>());
+    let (schema, log) =
+        (fixture("schema.sql"), (1..=rounds(cases)).flat_map(round).collect::<String>());
     let input = read_all(&[
         InMemoryFile { name: "schema.sql", bytes: schema.as_bytes() },
         InMemoryFile { name: "log.sql", bytes: log.as_bytes() },
@@ -59,7 +66,7 @@ fn run(cases: &[Case], target: Target) -> Run {
     let advisor = advisor(cases, target);
     let experiment = Experiment::new(&advisor).unwrap();
     let calls: Vec<_> = experiment.dataset.transactions.iter().flatten().collect();
-    assert_eq!(calls.len() as u64, cases.len() as u64 * ROUNDS, "a statement was not understood");
+    assert_eq!(calls.len(), cases.len() * rounds(cases), "a statement was not understood");
     let templates = calls[..cases.len()].iter().map(|call| call.template).collect();
     Run { result: experiment.run(&Servers::default()).unwrap(), templates }
 }
@@ -108,6 +115,5 @@ fn logged_arguments_that_need_more_than_the_route_refute_the_figures() {
 fn mongodb_confirms_the_routes_of_the_requests() {
     let Some(_) = installed(Package::MONGODB) else { return };
     let Run { result, .. } = run(&parse_cases(&fixture("statements.txt")), Target::MongoDb);
-    println!("{result}");
     assert!(result.passed && result.coverage > 0.8, "{result}");
 }

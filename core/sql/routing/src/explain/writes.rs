@@ -2,7 +2,7 @@
 
 use super::{Explainer, Finding};
 use crate::shape::{Access, Operation};
-use crate::{KeyUpdates, Refusal, Route, SideEffect, SideEffectKind};
+use crate::{KeyUpdates, Refusal, Route, SideEffect, SideEffectKind, TableLayout};
 use alloc::{format, string::String, vec::Vec};
 
 impl Explainer<'_> {
@@ -68,6 +68,7 @@ impl Explainer<'_> {
         let access = &self.shape.accesses[effect.access];
         let table = self.name(access);
         let other = |table: &usize| &self.router.schema.tables()[*table].name;
+        let is_copied = |table: &usize| *self.router.layout.table(*table) == TableLayout::Reference;
         let (problem, change) = match &effect.kind {
             SideEffectKind::WriteCopies => (
                 format!("The write goes to every copy of {table}."),
@@ -92,10 +93,16 @@ impl Explainer<'_> {
                     "Keeping {table}.{} unique takes a check on another shard.",
                     self.columns(access, columns)
                 ),
+                self.unique_key_remedy(access, columns),
+            ),
+            SideEffectKind::CheckParent(parent) if is_copied(parent) => (
                 format!(
-                    "Add {} to the constraint, if it is enough for the values to differ within one {0}.",
-                    self.key(access)
+                    "The foreign key from {table} locks a row of {} on the first shard.",
+                    other(parent)
                 ),
+                "Accept the further request, or drop the foreign key if those rows are never \
+                 deleted."
+                    .into(),
             ),
             SideEffectKind::CheckParent(parent) => (
                 format!(
@@ -123,6 +130,19 @@ impl Explainer<'_> {
             ),
         };
         Finding { route: effect.kind.route(), problem, change }
+    }
+
+    fn unique_key_remedy(&self, access: &Access, columns: &[usize]) -> String {
+        let key = self.key(access);
+        // A constraint that included a unique shard key would forbid nothing.
+        if self.router.is_key_unique(access) {
+            let (table, columns) = (self.name(access), self.columns(access, columns));
+            return format!("Accept the further request, or shard {table} by {columns}.");
+        }
+        format!(
+            "Add {key} to the constraint, if it is enough for the values to differ within one \
+             {key}."
+        )
     }
 
     fn foreign_key_remedy(&self) -> String {

@@ -42,6 +42,11 @@ impl<'a> Router<'a> {
     fn own_reach(&self, shape: &Shape, access: &Access) -> Reach {
         let sharding = match self.layout.table(access.table) {
             TableLayout::Unsharded => return Reach::FirstShard,
+            TableLayout::Reference
+                if shape.locks_rows && self.abilities.locks_copies_on_first_shard =>
+            {
+                return Reach::FirstShard;
+            }
             TableLayout::Reference => return Reach::AnyShard,
             TableLayout::Sharded(sharding) => sharding,
         };
@@ -119,6 +124,9 @@ impl<'a> Router<'a> {
 
     /// The class of a column's values, if the target's planner sees that the statement gives any.
     fn given_class(&self, shape: &Shape, access: &Access, column: usize) -> Option<usize> {
+        if !self.abilities.filters_full_joins && access.fully_joined.contains(&column) {
+            return None;
+        }
         if self.abilities.joins == Joins::OnCoordinator && access.operation != Operation::Insert {
             let constant = access.constants.iter().find(|constant| constant.column == column)?;
             return Some(constant.class);
@@ -200,7 +208,9 @@ impl<'a> Router<'a> {
                 Reach::Join { source, keys }
             });
         }
-        if self.abilities.global_indexes == GlobalIndexes::LookupTables {
+        if self.abilities.global_indexes == GlobalIndexes::LookupTables
+            || self.abilities.has_only_direct_lookups
+        {
             return None;
         }
         self.searchable_indexes(access, sharding).find_map(|index| {
@@ -229,12 +239,31 @@ impl<'a> Router<'a> {
             let target = AccessColumn { access: position, column };
             let filters = shape.join_filters.iter().filter(|filter| filter.target == target);
             let mut sources = filters.map(|filter| filter.source.access);
-            let source = sources.find(|&source| is_narrow(shape, reaches, source))?;
+            let source = sources.find(|&source| {
+                is_narrow(shape, reaches, source)
+                    && self.can_supply(&shape.accesses[source], access)
+            })?;
             is_one_key &= self.is_one_row(shape, reaches, source);
             last_source = Some(source);
         }
         let keys = if is_one_key { Keys::One } else { Keys::Several };
         Some(Supply { source: last_source?, keys })
+    }
+
+    /// Whether the target can use the rows of `source` to narrow the shards of `access`.
+    fn can_supply(&self, source: &Access, access: &Access) -> bool {
+        if !self.abilities.has_only_direct_lookups {
+            return true;
+        }
+        let is_same_block = source.block == access.block;
+        if self.are_joined_on_keys(source, access) {
+            // A correlated subquery runs on the shards of its outer rows, but does not choose them.
+            return source.subquery == access.subquery
+                || (is_same_block && source.subquery < access.subquery);
+        }
+        source.subquery == access.subquery
+            && access.operation == Operation::Read
+            && (is_same_block || !access.is_grouped)
     }
 
     /// Whether an access yields at most one row, because it fixes a unique key.

@@ -27,11 +27,14 @@ pub(super) type TermId = usize;
 
 /// A column of an access, a value or a computed expression.
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the properties are independent of each other")]
 pub(super) struct Term {
     /// The term's own value. The binding of a root also holds for its whole class.
     pub binding: Binding,
     /// The column that the term stands for; `None` for a value or an expression.
     pub column: Option<AccessColumn>,
+    /// The column that a cast has converted into this term. Parameters are still its values.
+    converted_column: Option<ColumnId>,
     /// The parameters that supply the term's value.
     pub parameters: Vec<usize>,
     /// The next term on the path to the root of the class; `None` for a root.
@@ -43,10 +46,14 @@ pub(super) struct Term {
     is_equated: bool,
     /// See `Shape::inexact_lists`.
     is_inexact: bool,
+    /// Whether the term is the only element of an array, which a planner still treats as a list.
+    is_only_element: bool,
     /// Whether the term has left a subquery that no filter can enter, such as one with a LIMIT.
     pub is_fenced: bool,
     /// Whether the term is certain to be NULL.
     pub is_null: bool,
+    /// Whether the term is a constant that is computed from parameters, such as `$1 + 1`.
+    pub uses_parameters: bool,
     /// See `Shape::predicates`.
     predicate: Option<usize>,
 }
@@ -158,6 +165,11 @@ impl Classes {
         term
     }
 
+    /// Adds a term for a cast that changes the values of `column`, and so does not stand for it.
+    pub(super) fn add_conversion(&mut self, column: TermId) -> TermId {
+        self.push(Term { converted_column: self.origin(column), ..Term::default() })
+    }
+
     fn push(&mut self, term: Term) -> TermId {
         self.terms.push(term);
         self.terms.len() - 1
@@ -168,7 +180,7 @@ impl Classes {
     /// A list records only parameters, because only they have values by which a call can be routed.
     /// A template has parameters in place of its literals, so the remaining constants are
     /// expressions such as `now()`. A list of nothing but such constants is approximated as one
-    /// constant.
+    /// constant, unless they are computed from parameters.
     pub(super) fn add_alternatives(&mut self, values: &[TermId]) -> TermId {
         if let [first, rest @ ..] = values
             && rest.iter().all(|other| other == first)
@@ -192,7 +204,13 @@ impl Classes {
             parameters.dedup();
         }
         if parameters.is_empty() {
-            return self.add(Binding::Constant);
+            let is_computed = terms().any(|term| term.uses_parameters);
+            let count = self.count_alternatives(values);
+            return self.add(if is_computed {
+                Binding::Computed(count)
+            } else {
+                Binding::Constant
+            });
         }
         let is_inexact = terms().any(|term| {
             term.is_inexact || matches!(term.binding, Binding::Constant | Binding::Computed(_))
@@ -207,15 +225,22 @@ impl Classes {
     pub(super) fn add_filter_values(&mut self, values: &[TermId]) -> TermId {
         let term = self.add_alternatives(values);
         if self.terms[term].binding == Binding::Constant && !values.contains(&term) {
-            let counts = values.iter().map(|&value| match self.terms[value].binding {
-                Binding::Computed(count) => count,
-                _ => 1,
-            });
-            let total = counts.fold(0, usize::saturating_add);
-            self.terms[term].binding = Binding::Computed(total);
+            self.terms[term].binding = Binding::Computed(self.count_alternatives(values));
         }
         self.fold(values, term);
         term
+    }
+
+    /// Like `add_filter_values`, for the elements of an array constructor.
+    pub(super) fn add_elements(&mut self, elements: &[TermId]) -> TermId {
+        let term = self.add_filter_values(elements);
+        if !elements.contains(&term) || !self.terms[term].binding.is_one_value() {
+            return term;
+        }
+        let only_element = self.add(self.terms[term].binding.clone());
+        self.terms[only_element].is_only_element = true;
+        self.fold(elements, only_element);
+        only_element
     }
 
     /// Lets the planner compute `result` if it can compute all `operands`, and if it has a value.
@@ -223,6 +248,14 @@ impl Classes {
         if self.terms[result].binding != Binding::Free {
             self.propagation.fold(operands, result);
         }
+    }
+
+    fn count_alternatives(&self, values: &[TermId]) -> usize {
+        let counts = values.iter().map(|&value| match self.terms[value].binding {
+            Binding::Computed(count) => count,
+            _ => 1,
+        });
+        counts.fold(0, usize::saturating_add)
     }
 
     /// Returns a term for an output column of a set operation, given that column's term in each
@@ -255,7 +288,8 @@ impl Classes {
     /// term's column. The terms need not be equal, as in `price < $1`.
     pub(super) fn associate(&mut self, left: TermId, right: TermId) {
         for (column, value) in [(left, right), (right, left)] {
-            let Some(origin) = self.origin(column) else { continue };
+            let origin = self.origin(column).or(self.terms[column].converted_column);
+            let Some(origin) = origin else { continue };
             for position in &self.terms[value].parameters {
                 self.shape.parameters[*position].get_or_insert(origin);
             }
@@ -383,7 +417,9 @@ impl Classes {
                 self.mark(column, |access| &mut access.updated);
             }
         }
-        let constants = self.propagation.solve(|term| !self.terms[term].binding.is_one_value());
+        let constants = self.propagation.solve(|term| {
+            self.terms[term].is_only_element || !self.terms[term].binding.is_one_value()
+        });
         self.number_classes(&constants);
         self.shape
     }

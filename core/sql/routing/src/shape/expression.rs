@@ -236,7 +236,7 @@ impl Walker<'_> {
         let term = self.term(operand)?;
         let converts = self.column_kind(term).zip(target);
         let is_kept = converts.is_none_or(|(kind, target)| keeps_values(kind, target));
-        Ok(if is_kept { term } else { self.classes.add(Binding::Free) })
+        Ok(if is_kept { term } else { self.classes.add_conversion(term) })
     }
 
     /// Walks a window, and notes its partition keys unless it inherits those of a named window.
@@ -314,14 +314,21 @@ impl Walker<'_> {
     fn computed(&mut self, operands: &[TermId]) -> TermId {
         let is_constant =
             operands.iter().all(|&operand| self.classes.terms[operand].binding.is_one_value());
-        self.classes.add(if is_constant { Binding::Constant } else { Binding::Free })
+        let uses_parameters = operands.iter().any(|&operand| {
+            let term = &self.classes.terms[operand];
+            term.uses_parameters || !term.parameters.is_empty()
+        });
+        let result = self.classes.add(if is_constant { Binding::Constant } else { Binding::Free });
+        self.classes.terms[result].uses_parameters = uses_parameters;
+        result
     }
 
     /// The term of a function call.
     ///
     /// The function is not looked up, and is assumed to return one value for one set of arguments.
     /// The exceptions are `count`, WITHIN GROUP, window functions and the well-known functions that
-    /// return sets or are volatile. An aggregate such as `sum(price)` needs no rule, since its argument is free.
+    /// return sets or are volatile. An aggregate such as `sum(price)` needs no rule, since its
+    /// argument is free.
     fn call(&mut self, call: &FunctionCall) -> Result<TermId> {
         let name = call.name.text.as_str();
         if let ("unnest", [array]) = (name, &call.arguments[..]) {
@@ -369,7 +376,7 @@ impl Walker<'_> {
             (_, Some(CompositeExpr::ArraySubquery(query))) => self.subquery(query),
             (_, Some(CompositeExpr::Array(elements))) => {
                 let elements = self.terms(elements)?;
-                Ok(self.classes.add_filter_values(&elements))
+                Ok(self.classes.add_elements(&elements))
             }
             _ => {
                 let array = self.term(array)?;

@@ -125,6 +125,8 @@ pub struct Access {
     pub updated: Vec<usize>,
     /// Columns that only some branches of an OR filter, as in `$1 IS NULL OR a = $1`.
     pub optional: Vec<usize>,
+    /// Columns that enter a FULL JOIN without a filter, and so can get a value only from above it.
+    pub fully_joined: Vec<usize>,
     /// Columns that an INSERT leaves to their defaults.
     pub defaulted: Vec<usize>,
     /// Columns that are NULL in every row of an INSERT, whether by default or explicitly.
@@ -136,6 +138,11 @@ pub struct Access {
     /// Numbers the query blocks, such as a SELECT or an UPDATE with its FROM clause. A correlated
     /// subquery cannot run by itself, and so has the number of the block to which it refers.
     pub block: usize,
+    /// Numbers the innermost subquery that is in an expression or is LATERAL; 0 outside any such
+    /// subquery. One that locks rows runs before its statement is planned, and has no number.
+    pub subquery: usize,
+    /// Whether the access is beneath a GROUP BY or a DISTINCT.
+    pub is_grouped: bool,
     /// Whether a query groups by a unique key of the table, and uses other columns ungrouped.
     pub is_grouped_by_key: bool,
 }

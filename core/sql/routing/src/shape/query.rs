@@ -176,7 +176,11 @@ impl Walker<'_> {
     }
 
     fn select(&mut self, select: &Select) -> Result<Columns> {
+        let first_access = self.classes.shape.accesses.len();
         self.filtered_tables(&select.from, select.filter.as_ref())?;
+        for access in &mut self.classes.shape.accesses[first_access..] {
+            access.is_grouped |= select.distinct || !select.group_by.is_empty();
+        }
         self.visit(select.group_by.iter().chain(&select.having))?;
         if !select.distinct_on.is_empty() {
             let keys = self.terms(&select.distinct_on)?;
@@ -252,6 +256,9 @@ impl Walker<'_> {
     fn join(&mut self, left_start: usize, join: &Join) -> Result<()> {
         let right_start = self.sources().len();
         self.table_ref(&join.source)?;
+        if join.kind == JoinKind::Full {
+            self.mark_fully_joined(left_start);
+        }
         let left = &self.sources()[left_start..right_start];
         let right = &self.sources()[right_start..];
         let equalities: Vec<EqualTerms> = match &join.on {
@@ -278,6 +285,17 @@ impl Walker<'_> {
         }
         self.merge_sources(left_start, &equalities);
         Ok(())
+    }
+
+    /// Marks the unfiltered columns of the sources from `start` on as the operands of a FULL JOIN.
+    fn mark_fully_joined(&mut self, start: usize) {
+        let columns = self.sources()[start..].iter().flat_map(|source| &source.columns);
+        let terms: Vec<TermId> = columns.map(|column| column.term).collect();
+        for term in terms {
+            if !self.classes.is_constrained(term) {
+                self.classes.mark(term, |access| &mut access.fully_joined);
+            }
+        }
     }
 
     /// Declares the output of a USING or NATURAL join of the sources from `start` on. The `common`
@@ -332,6 +350,9 @@ impl Walker<'_> {
         // the empty name, which no qualifier matches.
         let (name, columns) = match &table.kind {
             TableRefKind::Named(name) => (name.text.as_str(), self.named_relation(name)?),
+            TableRefKind::Subquery(query) if table.lateral => {
+                ("", self.expression_query(query, planning(query))?)
+            }
             TableRefKind::Subquery(query) => ("", self.query(query)?),
             TableRefKind::Functions { calls, .. } => ("", self.table_functions(calls, alias)?),
             TableRefKind::JsonRecords(records) => {

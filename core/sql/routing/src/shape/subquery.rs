@@ -62,15 +62,31 @@ impl Walker<'_> {
         Ok(columns)
     }
 
+    /// Walks a subquery in an expression, or a lateral one, and gives it its `Access::subquery`.
+    pub(super) fn expression_query(
+        &mut self,
+        query: &Query,
+        planning: Planning,
+    ) -> Result<Columns> {
+        let outer = self.subquery;
+        if !query.takes_locks {
+            self.last_number += 1;
+            self.subquery = self.last_number;
+        }
+        let columns = self.planned_query(query, planning);
+        self.subquery = outer;
+        columns
+    }
+
     /// Walks a subquery that is used as a value. Its conditions do not filter the outer tables.
     pub(super) fn scalar_query(&mut self, query: &Query) -> Result<Columns> {
-        self.separately(|walker| walker.preserving_rows(|walker| walker.query(query)))
+        self.preserving_rows(|walker| walker.expression_query(query, Planning::Separate))
     }
 
     /// Walks the subquery of an EXISTS in a WHERE or ON condition.
     pub(super) fn exists_query(&mut self, query: &Query) -> Result<()> {
         let unit = self.classes.propagation.next_unit();
-        let _output_columns = self.planned_query(query, planning_of_exists(query))?;
+        let _output_columns = self.expression_query(query, planning_of_exists(query))?;
         if !self.classes.propagation.is_flattened(unit) {
             self.classes.propagation.restrict(unit, Planning::Separate);
         }
@@ -79,8 +95,8 @@ impl Walker<'_> {
 
     /// Walks the subquery of an IN, which becomes a join only if it is not correlated.
     pub(super) fn in_query(&mut self, query: &Query) -> Result<Columns> {
-        let (unit, last_outer_block) = (self.classes.propagation.next_unit(), self.last_block);
-        let columns = self.query(query)?;
+        let (unit, last_outer_block) = (self.classes.propagation.next_unit(), self.last_number);
+        let columns = self.expression_query(query, planning(query))?;
         if self.is_correlated_after(last_outer_block) {
             self.classes.propagation.restrict(unit, Planning::Separate);
         }

@@ -86,10 +86,11 @@ pub(super) struct Walker<'a> {
     pub opaque_function: Option<String>,
     /// The keys of each PARTITION BY and DISTINCT ON that the current SELECT has shown so far.
     pub partitions: Vec<Vec<TermId>>,
-    /// The current value of `Access::block`.
+    /// The current values of `Access::block` and `Access::subquery`.
     pub block: usize,
-    /// The last number that was given to a block.
-    pub last_block: usize,
+    pub subquery: usize,
+    /// The last number that was given to a block or to a subquery.
+    pub last_number: usize,
     /// The references from a subquery to a table of an enclosing block.
     correlations: Vec<Correlation>,
     steps: usize,
@@ -97,7 +98,8 @@ pub(super) struct Walker<'a> {
 }
 
 /// Analyzes one statement. A template that names no table but calls an unknown function is an
-/// error, because the function may use any table. The engine's own statements have no such function.
+/// error, because the function may use any table. The engine's own statements have no such
+/// function.
 pub(crate) fn of_statement(
     schema: &Schema,
     statement: &Statement,
@@ -119,7 +121,8 @@ pub(crate) fn of_statement(
         opaque_function: None,
         partitions: Vec::new(),
         block: 0,
-        last_block: 0,
+        subquery: 0,
+        last_number: 0,
         correlations: Vec::new(),
         steps: 0,
         depth: 0,
@@ -229,8 +232,8 @@ impl Walker<'_> {
 
     /// Begins a query block, and returns the number of the previous one.
     pub(super) fn begin_block(&mut self) -> usize {
-        self.last_block += 1;
-        replace(&mut self.block, self.last_block)
+        self.last_number += 1;
+        replace(&mut self.block, self.last_number)
     }
 
     /// Whether a block that was begun after `last_outer_block` refers to that or an earlier one.
@@ -282,6 +285,7 @@ impl Walker<'_> {
             table,
             operation,
             block: self.block,
+            subquery: self.subquery,
             ..Access::default()
         });
         let definitions = self.schema.tables()[table].columns.iter();

@@ -3,8 +3,11 @@
 //! the temporary relations of a client that has disconnected.
 
 use crate::gateway::connections::session::Session;
+use crate::gateway::routing::{AnalyzedCall, routed_part};
 use crate::gateway::transactions::transaction::TxnStatus;
-use crate::gateway::{Cluster, Footprint, PreparedStatement, PreparedStatements};
+use crate::gateway::{
+    Cluster, ColumnDescription, ConstraintModes, Footprint, PreparedStatement, PreparedStatements,
+};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -49,8 +52,41 @@ impl Cluster {
         self.gateway.with_session(session, |cx| cx.revalidate(name))
     }
 
+    /// Analyzes the route of the query or write that `statement` is or runs, without running it.
+    /// Returns `None` if there is no such part. The error says why the analysis could not read it.
+    pub fn analyze_call(
+        &mut self,
+        session: u32,
+        statement: &Statement,
+    ) -> Option<Result<AnalyzedCall, String>> {
+        let catalog = Rc::clone(self.gateway.catalog());
+        if let Statement::Execute(_) | Statement::Explain(..) = statement {
+            let unexpanded = Rc::new(statement.clone());
+            return match self.gateway.with_session(session, |cx| cx.expand_execute(unexpanded)) {
+                Ok(expanded) => Some(self.gateway.analyze_call(&catalog, routed_part(&expanded)?)),
+                Err(error) => Some(Err(error.message.clone())),
+            };
+        }
+        Some(self.gateway.analyze_call(&catalog, routed_part(statement)?))
+    }
+
     pub fn prepared_statements(&mut self, session: u32) -> &mut PreparedStatements {
         &mut self.session(session).statements
+    }
+
+    /// The result columns of one of the session's cursors, or `None` if it is not open.
+    pub fn cursor_columns(&mut self, session: u32, name: &str) -> Option<Vec<ColumnDescription>> {
+        self.session(session).cursors.columns(name)
+    }
+
+    /// Closes a cursor if it is open. Unlike CLOSE, this also works in a failed block.
+    pub fn close_cursor(&mut self, session: u32, name: &str) {
+        self.session(session).cursors.close(name);
+    }
+
+    /// The effect of SET CONSTRAINTS on the session's transaction.
+    pub fn constraint_modes(&mut self, session: u32) -> &mut ConstraintModes {
+        &mut self.session(session).txn.constraint_modes
     }
 
     /// The variables that the session's next statement will see.
