@@ -51,9 +51,9 @@ enum Command {
     /// Exits with 1 if the design exceeds --max-scatter.
     #[command(aliases = ["key", "shard-key"])]
     Advise(advise::AdviseArgs),
-    /// Run a design on real PostgreSQL or MongoDB servers, and compare it with the prediction.
+    /// Run a design on real PostgreSQL or MongoDB servers, and check the advisor's report.
     ///
-    /// Exits with 1 if the rows per shard or the shards touched differ.
+    /// Exits with 1 if the rows per shard, a statement's route or a figure of the report differs.
     Verify(verify::VerifyArgs),
     /// Record an application's statements for `advise`, or check them against a design, as a proxy
     /// in front of PostgreSQL.

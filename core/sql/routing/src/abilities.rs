@@ -45,13 +45,16 @@ pub struct Abilities {
     pub locks_copies_on_first_shard: bool,
     /// Whether an INSERT may name a conflict target, other than on a reference table.
     pub has_upserts: bool,
+    /// Whether a query that groups by a primary key may use the table's other columns, other than
+    /// on a reference table.
+    pub groups_by_primary_key: bool,
 }
 
 /// The way in which a target joins rows that may be on different shards.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Joins {
-    /// Each table is read by its own filters, and the coordinator joins the results. The planner
-    /// carries a single value across a join, but not a list, and nothing into a scalar subquery.
+    /// Each table is read by its own filters, and the coordinator joins the results. Only the
+    /// constants that PostgreSQL's planner propagates to a table count as its filters.
     OnCoordinator,
     /// Only co-located tables can be joined, and only on their shard keys.
     ColocatedOnly,
@@ -108,6 +111,7 @@ impl Abilities {
         locks_across_shards: true,
         locks_copies_on_first_shard: true,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// PostgreSQL with hash partitions on other servers.
@@ -129,6 +133,7 @@ impl Abilities {
         locks_across_shards: true,
         locks_copies_on_first_shard: false,
         has_upserts: false,
+        groups_by_primary_key: false,
     };
 
     /// Citus, with `citus.enable_repartition_joins` off.
@@ -150,6 +155,7 @@ impl Abilities {
         locks_across_shards: false,
         locks_copies_on_first_shard: false,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// Vitess, whose global indexes are lookup vindexes.
@@ -171,6 +177,7 @@ impl Abilities {
         locks_across_shards: true,
         locks_copies_on_first_shard: false,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// CockroachDB, which places the ranges of each table and index independently. A reference
@@ -193,6 +200,7 @@ impl Abilities {
         locks_across_shards: true,
         locks_copies_on_first_shard: false,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// MongoDB, which balances each collection independently.
@@ -214,6 +222,7 @@ impl Abilities {
         locks_across_shards: true,
         locks_copies_on_first_shard: false,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// Cassandra. Equal keys in one keyspace have the same replicas, but no request can use that:
@@ -236,6 +245,7 @@ impl Abilities {
         locks_across_shards: true,
         locks_copies_on_first_shard: false,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// DynamoDB, with one DynamoDB table for each table of the schema.
@@ -257,6 +267,7 @@ impl Abilities {
         locks_across_shards: true,
         locks_copies_on_first_shard: false,
         has_upserts: true,
+        groups_by_primary_key: true,
     };
 
     /// Whether the rows of one table can supply the keys of another.

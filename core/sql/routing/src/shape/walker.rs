@@ -13,11 +13,12 @@
 use super::classes::{Classes, TermId};
 use super::cte::DeclaredCte;
 use super::literals::Literals;
+use super::rewrite::MaterializationHints;
 use super::{Access, AccessColumn, Operation, Shape};
 use crate::{ColumnDefault, Schema};
 use alloc::{format, string::String, vec::Vec};
 use core::mem::replace;
-use shardlab_sql_syntax::ast::{Ident, Query};
+use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::limits::MAX_TABLE_REFS;
 
@@ -72,6 +73,7 @@ pub(crate) enum Parameters<'a> {
 pub(super) struct Walker<'a> {
     pub schema: &'a Schema,
     pub parameters: Parameters<'a>,
+    pub materialization_hints: &'a MaterializationHints,
     pub classes: Classes,
     /// The sources of each enclosing query, innermost last.
     pub scopes: Vec<Vec<Source>>,
@@ -84,12 +86,11 @@ pub(super) struct Walker<'a> {
     pub opaque_function: Option<String>,
     /// The keys of each PARTITION BY and DISTINCT ON that the current SELECT has shown so far.
     pub partitions: Vec<Vec<TermId>>,
-    /// The current values of `Access::block`, `Access::subquery` and `Access::scalar_subquery`.
+    /// The current values of `Access::block` and `Access::subquery`.
     pub block: usize,
     pub subquery: usize,
-    scalar_subquery: usize,
-    /// The last number that was given to a block or to a scalar subquery.
-    last_number: usize,
+    /// The last number that was given to a block or to a subquery.
+    pub last_number: usize,
     /// The references from a subquery to a table of an enclosing block.
     correlations: Vec<Correlation>,
     steps: usize,
@@ -103,6 +104,7 @@ pub(crate) fn of_statement(
     schema: &Schema,
     statement: &Statement,
     parameters: Parameters<'_>,
+    materialization_hints: &MaterializationHints,
 ) -> Result<Shape> {
     let parameter_count = match parameters {
         Parameters::Placeholders(count) => count,
@@ -111,6 +113,7 @@ pub(crate) fn of_statement(
     let mut walker = Walker {
         schema,
         parameters,
+        materialization_hints,
         classes: Classes::new(parameter_count),
         scopes: Vec::new(),
         ctes: Vec::new(),
@@ -119,7 +122,6 @@ pub(crate) fn of_statement(
         partitions: Vec::new(),
         block: 0,
         subquery: 0,
-        scalar_subquery: 0,
         last_number: 0,
         correlations: Vec::new(),
         steps: 0,
@@ -234,25 +236,11 @@ impl Walker<'_> {
         replace(&mut self.block, self.last_number)
     }
 
-    /// Walks a subquery in an expression, or a lateral one.
-    pub(super) fn expression_query(&mut self, query: &Query) -> Result<Columns> {
-        let outer = self.subquery;
-        if !query.takes_locks {
-            self.last_number += 1;
-            self.subquery = self.last_number;
-        }
-        let columns = self.query(query);
-        self.subquery = outer;
-        columns
-    }
-
-    /// Walks a subquery that is used as a value. Its conditions do not filter the outer tables.
-    pub(super) fn scalar_query(&mut self, query: &Query) -> Result<Columns> {
-        self.last_number += 1;
-        let outer = replace(&mut self.scalar_subquery, self.last_number);
-        let columns = self.preserving_rows(|walker| walker.expression_query(query));
-        self.scalar_subquery = outer;
-        columns
+    /// Whether a block that was begun after `last_outer_block` refers to that or an earlier one.
+    pub(super) fn is_correlated_after(&self, last_outer_block: usize) -> bool {
+        self.correlations.iter().any(|Correlation { inner, outer }| {
+            *inner > last_outer_block && *outer <= last_outer_block
+        })
     }
 
     /// Makes `columns` visible in the innermost scope, under the table name or alias `name`.
@@ -298,7 +286,6 @@ impl Walker<'_> {
             operation,
             block: self.block,
             subquery: self.subquery,
-            scalar_subquery: self.scalar_subquery,
             ..Access::default()
         });
         let definitions = self.schema.tables()[table].columns.iter();
