@@ -198,8 +198,8 @@ impl<'a> Pricing<'a> {
         };
         let moved_inputs = (1..visits.len()).filter(is_new_site).count();
         // A repair that brings the statement to one shard also ends its refusal. The other refusals
-        // are not priced here: no key avoids that of an upsert or of a grouping, and `hazards` covers
-        // key updates.
+        // are not priced here: no key avoids that of an upsert or of a grouping, and `hazards`
+        // covers key updates.
         let is_refused = self.plan.refusals.iter().any(|refusal| match refusal {
             Refusal::Join { .. } => moved_inputs > 0,
             Refusal::KeylessWrite { .. } | Refusal::Lock => extra_cost > 0.0,

@@ -98,7 +98,7 @@ const ROUTES: &str = "
     sca sca ref sca sca  select * from orders where total > $1 for update
     one one one one sev  select * from customers c left join orders o on o.customer_id = c.id where o.customer_id = $1
     one one one one sev  select * from orders o right join customers c on o.customer_id = c.id where c.id = $1
-    one one one one sev  select * from customers c full join orders o on o.customer_id = c.id where c.id = $1
+    sca one one one sev  select * from customers c full join orders o on o.customer_id = c.id where c.id = $1
     sca sca sca sca sca  select * from customers c left join orders o on o.customer_id = c.id and c.id = $1
     one sca one one sev  select * from customers c join orders o on o.customer_id = c.id where c.id = any (array[$1])
     one sca one one one  select * from customers where id is not distinct from $1

@@ -63,7 +63,8 @@ pub enum Reach {
     Index { column: usize, keys: Keys },
     /// The rows of the access `source` supply the shard key.
     Join { source: usize, keys: Keys },
-    /// The access is joined on its shard key with a co-located one, and adds no shard to that one's.
+    /// The access is joined on its shard key with a co-located one, and adds no shard to that
+    /// one's.
     Colocated,
     /// An INSERT takes its keys from a query, and sends each row to its shard.
     Computed,
@@ -246,8 +247,9 @@ impl<'a> Router<'a> {
         }
     }
 
-    /// Whether two accesses name two rows of one table by their keys, as a transfer between accounts
-    /// does. Nobody passes the same ID twice for that, so the values are assumed to differ.
+    /// Whether two accesses name two rows of one table by their keys, as a transfer between
+    /// accounts does. Nobody passes the same ID twice for that, so the values are assumed to
+    /// differ.
     fn are_different_rows(&self, left: &Access, right: &Access) -> bool {
         left.table == right.table && self.is_key_unique(left)
     }

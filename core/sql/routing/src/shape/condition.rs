@@ -224,8 +224,8 @@ impl Walker<'_> {
             || (is_integer && cast_type(other).is_some_and(has_fraction))
     }
 
-    /// Whether `operand`, whose term is `term`, casts a column that holds numbers or timestamps. The
-    /// values stay equal, but to a planner the result is no longer the partition key.
+    /// Whether `operand`, whose term is `term`, casts a column that holds numbers or timestamps.
+    /// The values stay equal, but to a planner the result is no longer the partition key.
     fn is_converted(&self, operand: &Expr, term: TermId) -> bool {
         use ColumnKind::{Fractional, Integer, Timestamp};
         cast_type(operand).is_some()

@@ -1,8 +1,8 @@
 //! Decides how PostgreSQL plans each kind of subquery, which limits the constants that pass into it
 //! and out of it. `propagation` explains the three kinds of `Planning`.
 //!
-//! A plain SELECT in FROM, EXISTS or IN becomes a join. Anything that needs the subquery's rows as a
-//! whole, such as grouping or a LIMIT, prevents that. For example, the key in `WHERE c.id = $1`
+//! A plain SELECT in FROM, EXISTS or IN becomes a join. Anything that needs the subquery's rows as
+//! a whole, such as grouping or a LIMIT, prevents that. For example, the key in `WHERE c.id = $1`
 //! reaches `EXISTS (SELECT FROM orders WHERE customer_id = c.id)`, but not a subquery that counts
 //! the same orders.
 
@@ -47,8 +47,8 @@ impl Walker<'_> {
         result
     }
 
-    /// Runs `walk` in a unit of its own. A filter may be pushed down to the columns that it returns,
-    /// unless they are fenced.
+    /// Runs `walk` in a unit of its own. A filter may be pushed down to the columns that it
+    /// returns, unless they are fenced.
     pub(super) fn in_unit(
         &mut self,
         planning: Planning,

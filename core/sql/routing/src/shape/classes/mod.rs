@@ -17,10 +17,13 @@
 //!
 //! The crate root defines *access* and *class*, and the parent module defines *term*.
 
-use super::propagation::{Node, Propagation};
+mod outer_joins;
+
+use super::propagation::Propagation;
 use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, JoinFilter, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
 use core::mem::take;
+use outer_joins::OuterJoinKey;
 
 /// A position in `Classes::terms`. The parameters come first, so the term of `$1` is 0.
 pub(super) type TermId = usize;
@@ -72,13 +75,6 @@ impl EqualTerms {
     pub(super) fn new(left: TermId, right: TermId) -> Self {
         Self { left, right, is_opaque: false }
     }
-}
-
-/// One direction of an equality between two columns in the condition of an outer join.
-struct OuterJoinKey {
-    column: Node,
-    partner: TermId,
-    partner_node: Node,
 }
 
 /// An equality that has been recorded but not yet merged.
@@ -316,36 +312,6 @@ impl Classes {
     fn is_filtered(&self, term: TermId) -> bool {
         let term = &self.terms[term];
         !term.is_fenced && term.first_access.is_some_and(|access| access >= self.first_filtered)
-    }
-
-    /// Notes an equality of an outer join, which has also been recorded with `equate`.
-    pub(super) fn add_outer_join_key(&mut self, terms: EqualTerms) {
-        for (column, partner) in [(terms.left, terms.right), (terms.right, terms.left)] {
-            if !terms.is_opaque && self.terms[partner].first_access.is_some() {
-                let [node, partner_node] =
-                    [column, partner].map(|term| self.propagation.node(term));
-                let key = OuterJoinKey { column: node, partner, partner_node };
-                self.outer_join_keys.entry(column).or_default().push(key);
-            }
-        }
-    }
-
-    /// Gives the value of `column` to the columns with which an outer join equates it.
-    ///
-    /// In `a LEFT JOIN b ON a.k = b.k WHERE b.k = $1`, the filter discards every row that lacks a
-    /// partner in `b`, so only the rows with `a.k = $1` matter. The same holds for either side of
-    /// any outer join.
-    fn pass_through_outer_joins(&mut self, column: TermId, value: TermId) {
-        let mut pending = vec![column];
-        while let Some(column) = pending.pop() {
-            for key in self.outer_join_keys.remove(&column).unwrap_or_default() {
-                if self.is_filtered(key.partner) {
-                    self.postpone_merge(EqualTerms::new(key.partner, value));
-                    self.propagation.add_equality(key.column, key.partner_node);
-                    pending.push(key.partner);
-                }
-            }
-        }
     }
 
     fn postpone_merge(&mut self, terms: EqualTerms) {
