@@ -1,8 +1,8 @@
 //! Compares what the real servers did for one call with its prediction.
 //!
 //! The comparison is by table, so that a scatter of one table cannot hide a wrong shard of another.
-//! A call confirms its route if each table was used on exactly the predicted shards, and if a lookup
-//! table was written exactly when the plan says so.
+//! A call confirms its route if each table was used on exactly the predicted shards, and if a
+//! lookup table was written exactly when the plan says so.
 //!
 //! A route is found without the arguments and the rows, so a call can depart from it for a reason
 //! that the report could not know. Each such `Exception` applies only under a condition that the
@@ -107,8 +107,8 @@ impl Comparison<'_> {
         }
     }
 
-    /// The shards on which the call writes other tables. Foreign keys are checked and cascade within
-    /// a shard, so any table may be used there.
+    /// The shards on which the call writes other tables. Foreign keys are checked and cascade
+    /// within a shard, so any table may be used there.
     fn shards_of_other_writes(&self, table: usize) -> Shards {
         let written = self.prediction.tables.iter().filter(|(_, shards)| shards.is_written);
         let others = written.map(|(other, _)| other).filter(|other| **other != table);

@@ -179,12 +179,13 @@ fn cross_shard_share(
         coverage,
         expected: reported,
         observed,
-        tolerance,
+        tolerance: tolerance.min(1.0),
     })
 }
 
-/// The report and the replay each draw a sample from the `logged` transactions, without replacement.
-/// The variances of their two shares add up, and vanish if both have taken every transaction.
+/// The report and the replay each draw a sample from the `logged` transactions, without
+/// replacement. The variances of their two shares add up, and vanish if both have taken every
+/// transaction.
 fn sampling_error(share: f64, replayed: f64, logged: f64) -> f64 {
     let sampled = replayed.min(MIN_REPORT_SAMPLE);
     let variance = 2.0 * share * (1.0 - share) * (1.0 / sampled - 1.0 / logged);

@@ -14,8 +14,8 @@
 //! supplies rows and the target's hash function, and its planner has no part in a prediction.
 //!
 //! `postgres` and `mongodb` drive the two targets, `replay` judges their calls, and `figures` sums
-//! them up. `outcome` holds the result and `text` prints it. With `--migrate`, `postgres::migration`
-//! rehearses the exported migration instead.
+//! them up. `outcome` holds the result and `text` prints it. With `--migrate`,
+//! `postgres::migration` rehearses the exported migration instead.
 
 mod call;
 mod comparison;

@@ -8,6 +8,8 @@ use std::collections::BTreeMap;
 
 /// The share of the understood calls that a run must cover in order to pass.
 const MIN_COVERAGE: f64 = 0.5;
+/// A share with a wider tolerance would accept more than half of all possible values.
+const MAX_DECISIVE_TOLERANCE: f64 = 0.25;
 
 /// The comparison of one design on real servers with the advisor's report.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -181,8 +183,14 @@ impl StatementCheck {
 
 impl FigureCheck {
     #[must_use]
-    pub fn is_confirmed(&self) -> bool {
-        (self.expected - self.observed).abs() <= self.tolerance
+    pub fn differs(&self) -> bool {
+        (self.expected - self.observed).abs() > self.tolerance
+    }
+
+    /// Whether the figure is within a tolerance that is too wide to confirm it.
+    #[must_use]
+    pub fn is_undecided(&self) -> bool {
+        !self.differs() && self.unit == Unit::Share && self.tolerance > MAX_DECISIVE_TOLERANCE
     }
 }
 
@@ -207,7 +215,7 @@ impl Verification {
         if self.total(|check| check.different.calls) > 0 {
             failures.push("the routes differ");
         }
-        if !self.figures.iter().all(FigureCheck::is_confirmed) {
+        if self.figures.iter().any(FigureCheck::differs) {
             failures.push("the report's figures differ");
         }
         if any_table(|table| table.key_update == Some(KeyUpdate::Stranded)) {

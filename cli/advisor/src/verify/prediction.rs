@@ -2,8 +2,8 @@
 //!
 //! The routing analysis has already decided how each table is reached, and this module decides
 //! nothing further. It only hashes the key values of the plan's steps with the target's function.
-//! For example, if the step for `orders` has the key `$1`, and the call's argument 7 hashes to shard
-//! 2, then `orders` must be used on shard 2 and nowhere else.
+//! For example, if the step for `orders` has the key `$1`, and the call's argument 7 hashes to
+//! shard 2, then `orders` must be used on shard 2 and nowhere else.
 //!
 //! Some keys cannot be hashed, because the server computes them. Each of those may add one shard.
 //! The prediction also notes where an `Exception` could apply to a table.
@@ -193,8 +193,8 @@ impl<'a> Predictor<'a> {
             shards.may_scatter.or(repeats_part.then_some(Exception::RepeatedKeyPart));
     }
 
-    /// The keys that the classes of a key's columns give; `None` if they cannot be hashed. Lists are
-    /// paired by position, and a single value is repeated for each of their rows.
+    /// The keys that the classes of a key's columns give; `None` if they cannot be hashed. Lists
+    /// are paired by position, and a single value is repeated for each of their rows.
     fn key_values(&self, access: &Access, classes: &[usize]) -> Option<Vec<Vec<Value>>> {
         let table = self.hashed_table(access)?;
         let mut parts = Vec::new();

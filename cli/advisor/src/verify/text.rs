@@ -69,7 +69,10 @@ impl Verification {
         if !self.passed {
             return write!(out, "FAILED: {}.", self.failures.join("; "));
         }
-        write!(out, "Passed: the rows per shard, the routes and the figures are as reported.")?;
+        let is_undecided = self.figures.iter().any(FigureCheck::is_undecided);
+        let figures =
+            if is_undecided { "the figures that could be decided" } else { "the figures" };
+        write!(out, "Passed: the rows per shard, the routes and {figures} are as reported.")?;
         if self.statements.iter().any(|check| check.observed_routes.contains_key(&Route::Refused)) {
             write!(out, " Change the refused statements before migrating.")?;
         }
@@ -120,7 +123,7 @@ fn figure_row(figure: &FigureCheck) -> [String; 7] {
         Unit::Shards => format!("{value:.2}"),
     };
     [
-        mark(figure.is_confirmed()),
+        if figure.is_undecided() { "undecided".into() } else { mark(!figure.differs()) },
         figure.name.into(),
         format(figure.reported),
         percent(figure.coverage),

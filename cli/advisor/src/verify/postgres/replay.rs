@@ -160,7 +160,8 @@ fn counts_only_write(call: &PlannedCall<'_>, sql: &str) -> bool {
             .is_ok_and(|parsed| parsed.iter().all(|parsed| is_write(&parsed.statement)))
 }
 
-/// Describes an error up to its first quote, since even a message about a name can quote an argument.
+/// Describes an error up to its first quote, since even a message about a name can quote an
+/// argument.
 fn without_arguments(error: &DbError) -> String {
     let reason = describe_server_error(error);
     match reason.split_once('"') {

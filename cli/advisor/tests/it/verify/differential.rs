@@ -116,4 +116,6 @@ fn mongodb_confirms_the_routes_of_the_requests() {
     let Some(_) = installed(Package::MONGODB) else { return };
     let Run { result, .. } = run(&parse_cases(&fixture("statements.txt")), Target::MongoDb);
     assert!(result.passed && result.coverage > 0.8, "{result}");
+    // MongoDB places each collection at random, so the transactions confirm nothing.
+    assert!(result.to_string().contains("undecided  Cross-shard transactions"), "{result}");
 }

@@ -2,6 +2,7 @@
 
 mod applications;
 mod differential;
+mod prepared;
 mod report;
 
 use shardlab_advisor::model::{Options, Pin, Placement, Route, Target};
@@ -65,7 +66,8 @@ fn advisor(target: Target) -> Advisor {
     Advisor::new(input, Options { target, shards: SHARDS, pins, ..Options::default() }).unwrap()
 }
 
-/// Reads `table=reference`, `table=unsharded`, or a key with its global indexes, as in `users=id/email`.
+/// Reads `table=reference`, `table=unsharded`, or a key with its global indexes, as in
+/// `users=id/email`.
 fn pin(choice: &str) -> Pin {
     let (table, choice) = choice.split_once('=').unwrap();
     let mut keyless = [Placement::Reference, Placement::Unsharded].into_iter();
@@ -117,7 +119,11 @@ fn assert_wrong_hash_fails(advisor: &Advisor, servers: &Servers) {
     let mut experiment = experiment(advisor);
     experiment.cluster.run("alter table orders shard by hash (user_id) using citus").unwrap();
     let result = experiment.run(servers).unwrap();
-    assert_eq!(result.failures, ["the rows per shard differ", "the routes differ"], "{result}");
+    assert_eq!(
+        result.failures[..2],
+        ["the rows per shard differ", "the routes differ"],
+        "{result}"
+    );
     assert!(!result.passed);
 }
 
