@@ -4,8 +4,8 @@
 //! export all read it, so that none promises what the product lacks. Each constant describes the
 //! product with its default settings, set up as the advisor exports it.
 //!
-//! `shardlab verify` checks the descriptions of postgres_fdw and MongoDB on real servers. The
-//! others follow the products' manuals.
+//! `shardlab verify` checks the descriptions of postgres_fdw and MongoDB on real servers, and a
+//! test of the SQL engine checks that of Shardlab. The others follow the products' manuals.
 
 /// The things that one database product can do with sharded tables.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,7 +87,7 @@ pub enum KeyUpdates {
     FailIfMoved,
     /// The statement is accepted only if it also filters by the key, with the same value.
     OnlyRestated,
-    /// The statement is always refused.
+    /// The statement is refused, unless its shape shows that the key keeps its value.
     Refused,
 }
 

@@ -184,8 +184,10 @@ impl Tally {
         let (category, reason, remedy) = match log.transaction.spread() {
             Spread::WritesSeveral if log.calls > 1 || has_only_local_calls => (
                 Category::CrossShardWrite,
-                "The written rows can be on different shards, so an atomic commit needs two phases.",
-                "Give the rows one shard key, or commit each part by itself and make it safe to retry.",
+                "The written rows can be on different shards, so an atomic commit needs two \
+                 phases.",
+                "Give the rows one shard key, or commit each part by itself and make it safe to \
+                 retry.",
             ),
             Spread::ReadsSeveral if has_only_local_calls => (
                 Category::CrossShardRead,
@@ -290,8 +292,8 @@ fn without_middle(mut sql: String) -> String {
     sql
 }
 
-/// A hash that is equal for templates that differ only in spacing, in the numbers and casts of their
-/// parameters, or in the lengths of their lists of values or of rows.
+/// A hash that is equal for templates that differ only in spacing, in the numbers and casts of
+/// their parameters, or in the lengths of their lists of values or of rows.
 fn fingerprint(template: &str) -> u64 {
     let mut kept: Vec<&str> = Vec::new();
     for token in scan(template) {

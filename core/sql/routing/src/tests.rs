@@ -5,7 +5,7 @@ use crate::{
     Table, TableLayout, Tally, TransactionLog,
 };
 use alloc::string::{String, ToString};
-use alloc::{vec, vec::Vec};
+use alloc::{format, vec, vec::Vec};
 
 const CUSTOMERS: usize = 0;
 const PRODUCTS: usize = 2;
@@ -98,8 +98,18 @@ const ROUTES: &str = "
     sca sca ref sca sca  select * from orders where total > $1 for update
     one one one one sev  select * from customers c left join orders o on o.customer_id = c.id where o.customer_id = $1
     one one one one sev  select * from orders o right join customers c on o.customer_id = c.id where c.id = $1
-    one one one one sev  select * from customers c full join orders o on o.customer_id = c.id where c.id = $1
+    sca one one one sev  select * from customers c full join orders o on o.customer_id = c.id where c.id = $1
     sca sca sca sca sca  select * from customers c left join orders o on o.customer_id = c.id and c.id = $1
+    sca sca sca sca sca  select * from customers c left join orders o on o.customer_id = c.id and o.customer_id = $1
+    sev sca sev sev sev  select * from customers c left join orders o on o.customer_id = c.id where o.customer_id in ($1, $2)
+    sev sca ref sev sev  select * from customers c join products p on c.id is not distinct from p.id where c.id = $1
+    sev sev ref sev sev  select * from orders o, customers a, customers b where customer_id = $1 and a.id = $2 and b.id = $3
+    sca sca sca sca sca  select * from customers c where exists (select count(*) from orders where customer_id = c.id and customer_id = $1)
+    sca sca sca sca sca  select * from customers c, lateral (select sum(total) + $2 from orders where customer_id = c.id and customer_id = $1) s
+    sca sca sca sca sca  select * from customers where id = $1 and id = (select customer_id from orders where id = $2)
+    sca sca sca sca sca  select * from customers where id = $1 and name like $2 escape (select max(total) from orders)
+    sca sca sca sca sca  select * from customers where (name, id) in (select $1, $2 union select * from f($3))
+    sev sca sev sev sev  select * from customers where id in (select 1 union select 2)
     one sca one one sev  select * from customers c join orders o on o.customer_id = c.id where c.id = any (array[$1])
     one sca one one one  select * from customers where id is not distinct from $1
     one sca one one one  select * from customers where id = current_setting($1)::int
@@ -126,6 +136,11 @@ const ROUTES: &str = "
     sca sca sca sca sca  select * from events where at > $1 or kind = $2
     one one one one one  insert into products values ($1, $2)
     sev sev sev sev sev  insert into products (price) values ($1), ($2)
+    sev sev sev sev sev  insert into products (price) select unnest($1::int[])
+    sev sev sev sev sev  insert into products (price, id) select * from f($1)
+    sev sev sev sev sev  insert into orders (customer_id, id) values (gen_random_uuid(), $1), (gen_random_uuid(), $2)
+    sca sca sca sca sca  insert into events select $1, id from products
+    one one one one sev  insert into orders (customer_id, id) values ((select id from customers where id = $1), $2)
     one ref one one one  insert into products values ($1, $2) on conflict (id) do update set price = $2
     one one one one one  insert into orders (customer_id, id) values ($1, $2)
     con one one one one  insert into orders values ($1, $2, $3, $4)
@@ -166,6 +181,34 @@ fn the_reason_and_the_remedy_name_the_cause() {
 
     let by_email = explain(&Abilities::POSTGRES_FDW, "select * from customers where email = $1");
     assert_eq!(by_email.remedy, "Look up id in the index first, then add customers.id = ?.");
+}
+
+fn analysis_error(sql: &str) -> Option<String> {
+    with_router(&Abilities::SHARDLAB, |router| router.schema.analyze(sql).err())
+}
+
+#[test]
+fn a_cte_that_is_used_before_its_definition_is_not_overlooked() {
+    let sql = "with recursive a as (select * from b), b as (select * from orders) select * from a";
+    assert_eq!(analysis_error(sql).unwrap(), "CTE `b` is used before its definition");
+}
+
+#[test]
+fn work_that_grows_faster_than_the_text_is_limited() {
+    let repeated = |item: &str, separator: &str, count: usize| vec![item; count].join(separator);
+    let rows = (1..=4_000).map(|number| format!("(${number})")).collect::<Vec<_>>().join(", ");
+    let doublings = (0..22).map(|n| format!("c{} as (select x.a from c{n} x, c{n} y)", n + 1));
+    let doublings = doublings.collect::<Vec<_>>().join(", ");
+    for sql in [
+        format!("with c0 as (select 1 a), {doublings} select * from c22"),
+        format!("select from orders o where id in ({})", repeated("(select o.id)", ",", 8_000)),
+        format!("select from (values {rows}) v (a) where $1 in ({})", repeated("a", ",", 1_000)),
+        format!("select from orders a, orders b where {}", repeated("a.id = b.id", " and ", 5_000)),
+    ] {
+        let error = analysis_error(&sql);
+        assert_eq!(error.as_deref(), Some("the statement is too complex to analyze"), "{sql:.60}");
+    }
+    assert_eq!(analysis_error(&format!("insert into products values {rows}")), None);
 }
 
 #[test]
@@ -214,6 +257,14 @@ fn a_transaction_is_judged_by_its_keys_and_not_by_their_shards() {
 }
 
 #[test]
+fn a_computed_item_of_a_list_is_a_further_key() {
+    let rename = "update customers set name = $3 where id in ($1, $2 + $4)";
+    let read = "select * from countries";
+    let counted = tally(&[&[(rename, &["1", "1", "'a'", "1"]), (read, &[])]]);
+    assert_eq!(counted.calls(Category::CrossShardWrite), 1);
+}
+
+#[test]
 fn arguments_reveal_two_keys_that_the_template_hides() {
     let sql = "select * from customers c, orders o where c.id = $1 and o.customer_id = $2";
     let counted = tally(&[&[(sql, &["1", "1"])], &[(sql, &["1", "2"])]]);
@@ -254,8 +305,8 @@ fn batches_are_grouped_whatever_their_casts_and_constants() {
 fn a_report_abbreviates_only_a_plain_list_of_columns() {
     let columns = "orders.customer_id, orders.id, orders.product_id";
     let counted = tally(&[
-        &[(&alloc::format!("select {columns} from orders"), &[])],
-        &[(&alloc::format!("select {columns}, now() from orders"), &[])],
+        &[(&format!("select {columns} from orders"), &[])],
+        &[(&format!("select {columns}, now() from orders"), &[])],
     ]);
     let report = counted.to_string();
     assert!(report.contains("select ... from orders") && report.contains("now()"), "{report}");
@@ -263,7 +314,7 @@ fn a_report_abbreviates_only_a_plain_list_of_columns() {
 
 #[test]
 fn a_report_shows_both_ends_of_a_long_statement() {
-    let sql = alloc::format!("select * from orders where id in ({}$1) limit 9", "$1, ".repeat(300));
+    let sql = format!("select * from orders where id in ({}$1) limit 9", "$1, ".repeat(300));
     let report = tally(&[&[(&sql, &[])]]).to_string();
     assert!(report.len() < sql.len() && report.contains("$1) limit 9"), "{report}");
 }

@@ -63,7 +63,7 @@ struct GroupKeys {
 }
 
 /// One access of one call.
-struct Use<'a> {
+struct AccessCall<'a> {
     router: &'a Router<'a>,
     shape: &'a Shape,
     access: &'a Access,
@@ -75,12 +75,12 @@ impl Transaction {
     /// Adds a call of a template. `arguments` are SQL literals, and may be empty if not known.
     pub fn add(&mut self, router: &Router<'_>, shape: &Shape, plan: &Plan, arguments: &[String]) {
         for (access, step) in shape.accesses.iter().zip(&plan.steps) {
-            let used = Use { router, shape, access, reach: step.reach, arguments };
-            self.used.add_rows(&used);
+            let call = AccessCall { router, shape, access, reach: step.reach, arguments };
+            self.used.add_rows(&call);
             // The index entry is read, even by a statement that then writes the row.
             self.used.others += usize::from(matches!(step.reach, Reach::Index { .. }));
             if access.operation != Operation::Read {
-                self.written.add_rows(&used);
+                self.written.add_rows(&call);
             }
         }
         for effect in &plan.side_effects {
@@ -133,19 +133,21 @@ impl Places {
     }
 
     /// Adds the places of an access's own rows.
-    fn add_rows(&mut self, used: &Use<'_>) {
-        let Some(group) = used.router.colocation(used.access.table) else {
-            self.has_first_shard |= used.reach == Reach::FirstShard;
+    fn add_rows(&mut self, call: &AccessCall<'_>) {
+        let Some(group) = call.router.colocation(call.access.table) else {
+            self.has_first_shard |= call.reach == Reach::FirstShard;
             return;
         };
         let keys = self.groups.entry(group).or_default();
-        if matches!(used.reach, Reach::Key(_)) && used.has_own_ids() {
-            keys.generating_tables.insert(used.access.table);
+        if matches!(call.reach, Reach::Key(_)) && call.has_own_ids() {
+            keys.generating_tables.insert(call.access.table);
         }
-        let hashes = used.key_hashes();
-        match used.reach {
+        let hashes = call.key_hashes();
+        match call.reach {
             Reach::EveryShard { .. } => self.has_every_shard = true,
             Reach::Key(_) if !hashes.is_empty() => {
+                // In `id IN ($1, $2 + 1)`, the arguments show only one of the two keys.
+                self.others += usize::from(hashes.len() == 1 && call.has_inexact_key());
                 let room = MAX_VALUES_PER_GROUP.saturating_sub(keys.known.len());
                 for hash in hashes.into_iter().take(room) {
                     // A value that was named before a key was generated cannot be that key.
@@ -153,7 +155,7 @@ impl Places {
                     keys.generated = keys.generated.saturating_sub(usize::from(is_new));
                 }
             }
-            Reach::Key(Keys::One) => keys.generated += usize::from(used.generates_key()),
+            Reach::Key(Keys::One) => keys.generated += usize::from(call.generates_key()),
             // The entry in `groups` is one place, and several unknown values are at least two.
             Reach::Key(Keys::Several)
             | Reach::Index { keys: Keys::Several, .. }
@@ -165,7 +167,7 @@ impl Places {
     }
 }
 
-impl Use<'_> {
+impl AccessCall<'_> {
     fn key(&self) -> &[usize] {
         self.router.sharding(self.access).map_or(&[], |sharding| &sharding.key)
     }
@@ -175,6 +177,12 @@ impl Use<'_> {
         let classes = self.key().iter().map(|&column| self.access.class_of(column));
         let classes: Option<Vec<usize>> = classes.collect();
         classes.map_or_else(Vec::new, |classes| key_hashes(self.shape, &classes, self.arguments))
+    }
+
+    /// Whether the shard key has further values, which are computed.
+    fn has_inexact_key(&self) -> bool {
+        let mut classes = self.key().iter().filter_map(|&column| self.access.class_of(column));
+        classes.any(|class| self.shape.inexact_lists.contains(&class))
     }
 
     /// Whether the shard key is an ID that the table generates, such as a serial primary key.

@@ -100,6 +100,10 @@ impl Explainer<'_> {
         &self.router.table(access).columns[column].name
     }
 
+    fn qualified_column(&self, access: &Access, column: usize) -> String {
+        format!("{}.{}", self.name(access), self.column(access, column))
+    }
+
     /// Names columns as in "a, b and c".
     fn columns(&self, access: &Access, columns: &[usize]) -> String {
         let names: Vec<&str> = columns.iter().map(|&column| self.column(access, column)).collect();
@@ -122,8 +126,7 @@ impl Explainer<'_> {
     /// The condition that would give the shard key, such as `orders.customer_id = ?`.
     fn key_filter(&self, access: &Access) -> String {
         let columns = self.key_columns(access).iter();
-        let conditions = columns
-            .map(|&column| format!("{}.{} = ?", self.name(access), self.column(access, column)));
+        let conditions = columns.map(|&column| self.qualified_column(access, column) + " = ?");
         conditions.collect::<Vec<_>>().join(" AND ")
     }
 }

@@ -88,6 +88,8 @@ impl Explainer<'_> {
         let problem =
             format!("Without a value for {}, it goes to every shard.", self.qualified_key(access));
         let key_columns = self.key_columns(access);
+        // A key is implied if the statement gives it, whether or not the target can see that. It
+        // is stated if the values also reach the planner as constants.
         let is_implied =
             !key_columns.is_empty() && key_columns.iter().all(|&column| self.gives(access, column));
         let is_stated =
@@ -117,7 +119,8 @@ impl Explainer<'_> {
             let column = self.column(access, column);
             (
                 format!(
-                    "{problem} The global index on {column} is a table that {target} does not consult by itself."
+                    "{problem} The global index on {column} is a table that {target} does not \
+                     consult by itself."
                 ),
                 format!("Look up {key} in the index first, then add {filter}."),
             )
@@ -249,9 +252,7 @@ impl Explainer<'_> {
 
     /// The condition that would join two co-located tables on their shard keys.
     fn key_join(&self, left: &Access, right: &Access) -> String {
-        let qualified = |access: &Access, column: usize| {
-            format!("{}.{}", self.name(access), self.column(access, column))
-        };
+        let qualified = |access, column| self.qualified_column(access, column);
         let pairs = self.key_columns(left).iter().zip(self.key_columns(right));
         let conditions = pairs.map(|(&left_column, &right_column)| {
             format!("{} = {}", qualified(left, left_column), qualified(right, right_column))

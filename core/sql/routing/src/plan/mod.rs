@@ -63,7 +63,7 @@ pub enum Reach {
     Index { column: usize, keys: Keys },
     /// The rows of the access `source` supply the shard key.
     Join { source: usize, keys: Keys },
-    /// The access is joined on its shard key with a co-located one, and adds no shard to that one's.
+    /// The access is joined on its shard key with a co-located one, and needs no further shard.
     Colocated,
     /// An INSERT takes its keys from a query, and sends each row to its shard.
     Computed,
@@ -188,8 +188,10 @@ impl<'a> Router<'a> {
         let reaches = self.reaches(shape);
         let mut steps: Vec<Step> = Vec::with_capacity(reaches.len());
         for (access, &reach) in reaches.iter().enumerate() {
-            let partner =
-                (0..access).find(|&other| self.share_shards(shape, &reaches, other, access));
+            let partner = (0..access).find(|&other| {
+                self.share_shards(shape, &reaches, other, access)
+                    && !self.has_other_row(shape, &steps, steps[other].site, access)
+            });
             let own_site = (reach != Reach::AnyShard).then_some(access);
             steps.push(Step { reach, site: partner.map_or(own_site, |other| steps[other].site) });
         }
@@ -246,8 +248,27 @@ impl<'a> Router<'a> {
         }
     }
 
-    /// Whether two accesses name two rows of one table by their keys, as a transfer between accounts
-    /// does. Nobody passes the same ID twice for that, so the values are assumed to differ.
+    /// Whether `site` already has a row of the same table as the access at `position`, under
+    /// another key. A third table cannot share a shard with both rows.
+    fn has_other_row(
+        &self,
+        shape: &Shape,
+        steps: &[Step],
+        site: Option<usize>,
+        position: usize,
+    ) -> bool {
+        let access = &shape.accesses[position];
+        shape.accesses.iter().zip(steps).any(|(other, step)| {
+            step.site == site
+                && step.reach == Reach::Key(Keys::One)
+                && self.are_different_rows(other, access)
+                && !self.are_joined_on_keys(other, access)
+        })
+    }
+
+    /// Whether two accesses name two rows of one table by their keys, as a transfer between
+    /// accounts does. Nobody passes the same ID twice for that, so the values are assumed to
+    /// differ.
     fn are_different_rows(&self, left: &Access, right: &Access) -> bool {
         left.table == right.table && self.is_key_unique(left)
     }

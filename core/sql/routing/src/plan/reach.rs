@@ -101,8 +101,8 @@ impl<'a> Router<'a> {
         if classes.iter().all(is_one_value) {
             return Some(Keys::One);
         }
-        // PostgreSQL hashes a composite key only if each alternative names all of its columns, as in
-        // `(a, b) IN (…)`. It does not combine `a = $1` with the items of `b IN (…)`.
+        // PostgreSQL hashes a composite key only if each alternative names all of its columns, as
+        // in `(a, b) IN (…)`. It does not combine `a = $1` with the items of `b IN (…)`.
         let lists_whole_keys = classes.iter().all(|class| {
             !is_one_value(class) && shape.predicates[*class] == shape.predicates[classes[0]]
         });

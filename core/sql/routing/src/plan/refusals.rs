@@ -5,7 +5,7 @@
 //! requests with which the application would replace it.
 
 use super::{Keys, Plan, Reach, Refusal, Router};
-use crate::shape::{Operation, Shape};
+use crate::shape::{AccessColumn, EquiJoin, Operation, Shape};
 use crate::{Joins, KeyUpdates, Route};
 use alloc::vec::Vec;
 
@@ -60,13 +60,36 @@ impl Router<'_> {
             let access = &shape.accesses[position];
             access.operation != Operation::Insert && self.sharding(access).is_some()
         };
+        let sites = self.joined_sites(shape, plan);
         let sharded = (0..shape.accesses.len()).filter(is_joinable);
         sharded.clone().find_map(|right| {
             let left = sharded.clone().take_while(|&left| left < right).find(|&left| {
                 shape.accesses[left].block == shape.accesses[right].block
-                    && plan.steps[left].site != plan.steps[right].site
+                    && sites[left] != sites[right]
             })?;
             Some(Refusal::Join { left, right })
         })
+    }
+
+    /// The site of each access, where sites that are joined on co-located keys count as one.
+    ///
+    /// In `a LEFT JOIN b ON a.k = b.k AND b.k = $1`, `a` needs every shard and `b` only one. Their
+    /// sites differ, but each shard can still join its own rows.
+    fn joined_sites(&self, shape: &Shape, plan: &Plan) -> Vec<Option<usize>> {
+        let group_of_key = |side: AccessColumn| {
+            let access = &shape.accesses[side.access];
+            let is_key = self.sharding(access)?.key == [side.column];
+            self.colocation(access.table).filter(|_| is_key)
+        };
+        let mut sites: Vec<Option<usize>> = plan.steps.iter().map(|step| step.site).collect();
+        for &EquiJoin { left, right } in &shape.joins {
+            if group_of_key(left).is_some_and(|group| group_of_key(right) == Some(group)) {
+                let (kept, replaced) = (sites[left.access], sites[right.access]);
+                for site in sites.iter_mut().filter(|site| **site == replaced) {
+                    *site = kept;
+                }
+            }
+        }
+        sites
     }
 }

@@ -122,8 +122,8 @@ impl Router<'_> {
         effects.collect()
     }
 
-    /// Whether a write assigns the columns by which the entries of a lookup table point to their row.
-    /// These are the shard key and the primary key, which is taken to be the first unique key.
+    /// Whether a write assigns the columns by which the entries of a lookup table point to their
+    /// row. These are the shard key and the primary key, which is taken to be the first unique key.
     fn changes_row_address(&self, access: &Access, sharding: &Sharding) -> bool {
         let primary_key = self.table(access).unique_key(|_| true).unwrap_or_default();
         self.abilities.global_indexes == GlobalIndexes::LookupTables

@@ -18,7 +18,11 @@ use super::classes::{Classes, EqualTerms, TermId};
 use super::expression::as_composite;
 use super::walker::{Result, Walker, column_terms, not_in_schema};
 use crate::ColumnKind;
-use alloc::{collections::BTreeMap, vec, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec,
+    vec::Vec,
+};
 use shardlab_sql_syntax::ast::{
     ChainLink, CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query, ROW_ID_QUALIFIER,
 };
@@ -224,8 +228,8 @@ impl Walker<'_> {
             || (is_integer && cast_type(other).is_some_and(has_fraction))
     }
 
-    /// Whether `operand`, whose term is `term`, casts a column that holds numbers or timestamps. The
-    /// values stay equal, but to a planner the result is no longer the partition key.
+    /// Whether `operand`, whose term is `term`, casts a column that holds numbers or timestamps.
+    /// The values stay equal, but to a planner the result is no longer the partition key.
     fn is_converted(&self, operand: &Expr, term: TermId) -> bool {
         use ColumnKind::{Fractional, Integer, Timestamp};
         cast_type(operand).is_some()
@@ -278,7 +282,7 @@ impl Walker<'_> {
         let by_branch = self.preserving_rows(|walker| walker.implied_by_each(branches))?;
         // A subquery under an OR cannot become a join.
         self.classes.propagation.separate_children(first_subquery);
-        let mut opaque_terms = Vec::new();
+        let mut opaque_terms = BTreeSet::new();
         for branch in by_branch {
             // The term that this branch equates with each term, in both directions. A branch must
             // count only once for a term, so the last of several equalities wins. Each of them

@@ -14,16 +14,26 @@
 use super::propagation::{Planning, UnitId};
 use super::query::renamed;
 use super::walker::{Columns, Result, Source, Walker};
-use alloc::{rc::Rc, vec::Vec};
+use alloc::{format, rc::Rc, vec::Vec};
 use core::mem::replace;
 use shardlab_sql_syntax::ast::{Cte, CteBody, Ident, Query};
 
 /// A CTE that is in scope.
 pub(super) struct DeclaredCte {
     pub source: Source,
-    /// `None` if all references share the columns of `source`.
-    expansion: Option<Expansion>,
+    definition: Definition,
     first_reference: Option<Reference>,
+}
+
+/// The way in which a reference to a CTE gets its columns.
+#[derive(Clone)]
+enum Definition {
+    /// Each reference walks the query anew.
+    Expanded(Expansion),
+    /// All references share the columns of `DeclaredCte::source`.
+    Shared,
+    /// WITH RECURSIVE has made the name visible before the walk has reached its definition.
+    Pending,
 }
 
 /// The definition of a CTE, with the context in which it must be walked.
@@ -49,11 +59,10 @@ struct Reference {
 impl Walker<'_> {
     /// Declares the CTEs of a WITH clause in the current scope, and walks those that write.
     pub(super) fn declare_ctes(&mut self, ctes: &[Cte]) -> Result<()> {
-        // A recursive CTE refers to itself before its columns are known, so it is first declared
-        // without any.
+        self.charge(ctes.len())?;
         for cte in ctes.iter().filter(|cte| cte.recursive) {
             self.has_unknown_columns = true;
-            self.declare_cte(cte, Vec::new(), /* expansion */ None);
+            self.declare_cte(&cte.name.text, Vec::new(), Definition::Pending);
         }
         for cte in ctes {
             match &cte.body {
@@ -65,14 +74,14 @@ impl Walker<'_> {
                         outer_scopes: self.scopes.len() - 1,
                         first_filtered: self.classes.first_filtered,
                     };
-                    self.declare_cte(cte, Vec::new(), Some(expansion));
+                    self.declare_cte(&cte.name.text, Vec::new(), Definition::Expanded(expansion));
                 }
                 CteBody::Write(statement) => {
                     let columns = self.separately(|walker| walker.statement(statement))?;
                     // The rest of the statement must not filter the write.
                     self.classes.first_filtered = self.classes.shape.accesses.len();
                     let columns = renamed(columns, &cte.column_aliases);
-                    self.declare_cte(cte, columns, /* expansion */ None);
+                    self.declare_cte(&cte.name.text, columns, Definition::Shared);
                 }
             }
         }
@@ -81,23 +90,32 @@ impl Walker<'_> {
 
     /// The columns of the reference `name` to the CTE at `position` in `Walker::ctes`.
     pub(super) fn reference_cte(&mut self, position: usize, name: &Ident) -> Result<Columns> {
-        let Some(expansion) = self.ctes[position].expansion.clone() else {
-            return Ok(self.ctes[position].source.columns.clone());
+        let expansion = match self.ctes[position].definition.clone() {
+            Definition::Expanded(expansion) => expansion,
+            Definition::Shared => return Ok(self.ctes[position].source.columns.clone()),
+            Definition::Pending => {
+                return Err(format!("CTE `{}` is used before its definition", name.text));
+            }
         };
         let unit = self.classes.propagation.next_unit();
         // The body cannot see the names that were declared after it.
         let later_ctes = self.ctes.split_off(position);
+        if expansion.is_recursive {
+            // The query refers to itself before its columns are known, and so sees none.
+            self.declare_cte(&name.text, Vec::new(), Definition::Shared);
+        }
         let inner_scopes = self.scopes.split_off(expansion.outer_scopes);
         let first_filtered = replace(&mut self.classes.first_filtered, expansion.first_filtered);
         let columns = self.query(&expansion.query);
         self.classes.first_filtered = first_filtered;
         self.scopes.extend(inner_scopes);
+        self.ctes.truncate(position);
         self.ctes.extend(later_ctes);
 
         let columns = columns?;
         // A row that a reference filters out may still lead the recursion to rows that it keeps.
         if expansion.is_recursive {
-            self.fence(&columns, /* exempt */ &[]);
+            self.fence(&columns, /* exempt */ &[])?;
         }
         self.plan_reference(position, &expansion, Reference { offset: name.span.start, unit });
         Ok(renamed(columns, &expansion.column_aliases))
@@ -118,9 +136,8 @@ impl Walker<'_> {
         }
     }
 
-    fn declare_cte(&mut self, cte: &Cte, columns: Columns, expansion: Option<Expansion>) {
-        let source =
-            Source { name: cte.name.text.clone(), columns, is_merged: false, block: self.block };
-        self.ctes.push(DeclaredCte { source, expansion, first_reference: None });
+    fn declare_cte(&mut self, name: &str, columns: Columns, definition: Definition) {
+        let source = Source { name: name.into(), columns, is_merged: false, block: self.block };
+        self.ctes.push(DeclaredCte { source, definition, first_reference: None });
     }
 }

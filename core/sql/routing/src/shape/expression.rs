@@ -6,7 +6,7 @@
 //! is bound to that parameter, `$1 + 1` is a constant, and `price + 1` varies by row and is *free*.
 //! A cast changes nothing unless it converts a column, so `$1::uuid` is still the parameter `$1`.
 //!
-//! The walk has two side effects. A subquery adds its accesses to the statement's description, so
+//! The walk has two side effects. A subquery adds its accesses to the statement's shape, so
 //! even an expression whose value is useless must be walked. A parameter is also *associated* with
 //! the column that it is compared with, so that the simulation can invent fitting arguments.
 //!
@@ -20,7 +20,8 @@ use super::walker::{Parameters, Result, Walker};
 use crate::ColumnKind;
 use alloc::{vec, vec::Vec};
 use shardlab_sql_syntax::ast::{
-    ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query, Subscript, WindowSpec,
+    ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query, Select, SelectItem, Subscript,
+    WindowSpec,
 };
 use shardlab_sql_value::Type;
 use shardlab_sql_value::Value;
@@ -31,8 +32,20 @@ use shardlab_sql_value::operator::BinaryOp;
 const PASS_THROUGH_FUNCTIONS: [&str; 7] =
     ["coalesce", "greatest", "ifnull", "least", "lower", "nullif", "upper"];
 /// Built-in functions that return another value for each row.
-const VOLATILE_FUNCTIONS: [&str; 6] =
-    ["gen_random_uuid", "nextval", "rand", "random", "uuid", "uuid_generate_v4"];
+const VOLATILE_FUNCTIONS: [&str; 12] = [
+    "clock_timestamp",
+    "gen_random_uuid",
+    "nextval",
+    "rand",
+    "random",
+    "uuid",
+    "uuid_generate_v1",
+    "uuid_generate_v4",
+    "uuid_generate_v7",
+    "uuid_short",
+    "uuidv4",
+    "uuidv7",
+];
 /// Common built-in functions that a planner evaluates in advance if their arguments are constants.
 /// Any other function is assumed to be evaluated later, as `now()` and a user's own functions are.
 const IMMUTABLE_FUNCTIONS: [&str; 25] = [
@@ -81,12 +94,29 @@ pub(super) fn is_immutable(function: &str) -> bool {
     IMMUTABLE_FUNCTIONS.contains(&function)
 }
 
-/// Whether a call keeps its query from being merged into an enclosing one, because it must be
-/// evaluated for exactly that query's rows.
-fn prevents_flattening(call: &FunctionCall) -> bool {
+/// Whether a call is known to combine the rows of its query. A window function does not.
+pub(super) fn is_aggregate(call: &FunctionCall) -> bool {
     let name = call.name.text.as_str();
-    let is_aggregate = AGGREGATE_FUNCTIONS.contains(&name) || name.ends_with("_agg");
-    is_aggregate || call.within_group || call.over.is_some()
+    let has_aggregate_name = AGGREGATE_FUNCTIONS.contains(&name) || name.ends_with("_agg");
+    (has_aggregate_name || call.within_group) && call.over.is_none()
+}
+
+/// Whether an output column makes a call for which `is_wanted` holds, outside any subquery.
+pub(super) fn outputs_call(select: &Select, is_wanted: fn(&FunctionCall) -> bool) -> bool {
+    let outputs = select.items.iter().filter_map(|item| match item {
+        SelectItem::Expr(expr, _) => Some(expr),
+        SelectItem::Star(..) => None,
+    });
+    let mut pending: Vec<&Expr> = outputs.collect();
+    while let Some(expr) = pending.pop() {
+        match &expr.kind {
+            ExprKind::Call(call) if is_wanted(call) => return true,
+            ExprKind::Call(call) => pending.extend(&call.arguments),
+            ExprKind::Cast(operand, _) => pending.push(operand),
+            _ => pending.extend(operands(expr)),
+        }
+    }
+    false
 }
 
 /// The direct subexpressions of an operator, from left to right except in a CASE.
@@ -104,7 +134,9 @@ pub(super) fn operands(expr: &Expr) -> Vec<&Expr> {
         ExprKind::IsDistinct { left, right, .. } => vec![left, right],
         ExprKind::Between { operand, low, high, .. } => vec![operand, low, high],
         ExprKind::InList { operand, list, .. } => [&**operand].into_iter().chain(list).collect(),
-        ExprKind::Like { text, pattern, .. } => vec![text, pattern],
+        ExprKind::Like { text, pattern, escape, .. } => {
+            [&**text, pattern].into_iter().chain(escape.as_deref()).collect()
+        }
         ExprKind::Case { operand, arms, else_result } => {
             let arms = arms.iter().flat_map(|arm| [&arm.when, &arm.then]);
             arms.chain(operand.as_deref()).chain(else_result.as_deref()).collect()
@@ -133,8 +165,8 @@ fn bounds(subscript: &Subscript) -> Vec<&Expr> {
     }
 }
 
-/// Whether `name` is one of PostgreSQL's functions that return several rows.
-fn returns_set(name: &str) -> bool {
+/// Whether the function is one of PostgreSQL's that return several rows.
+pub(super) fn returns_set(call: &FunctionCall) -> bool {
     const ENDINGS: [&str; 6] = [
         "_array_elements",
         "_array_elements_text",
@@ -143,6 +175,7 @@ fn returns_set(name: &str) -> bool {
         "_object_keys",
         "_path_query",
     ];
+    let name = call.name.text.as_str();
     matches!(
         name,
         "generate_series"
@@ -150,6 +183,7 @@ fn returns_set(name: &str) -> bool {
             | "regexp_matches"
             | "regexp_split_to_table"
             | "string_to_table"
+            | "unnest"
     ) || (name.starts_with("json") && ENDINGS.iter().any(|ending| name.ends_with(ending)))
 }
 
@@ -197,8 +231,11 @@ impl Walker<'_> {
                 Ok(value)
             }
             ExprKind::Column { table, name } => {
+                walker.charge_lookups(1)?;
                 let column = walker.resolve(table.as_ref(), &name.text);
-                Ok(column.unwrap_or_else(|| walker.classes.add(Binding::Free)))
+                let term = column.unwrap_or_else(|| walker.classes.add(Binding::Free));
+                walker.charge_use(term)?;
+                Ok(term)
             }
             ExprKind::Cast(operand, type_name) => walker.cast(operand, type_name.builtin()),
             ExprKind::Call(call) => walker.call(call),
@@ -226,7 +263,15 @@ impl Walker<'_> {
             }
             (Parameters::Placeholders(_), _) => None,
         };
-        parameter.unwrap_or_else(|| self.classes.add(Binding::Constant))
+        if let Some(parameter) = parameter {
+            return parameter;
+        }
+        // A template keeps only TRUE and FALSE, which the rows of an INSERT often repeat. Any other
+        // literal belongs to a view.
+        let literal = self.classes.add(Binding::Constant);
+        let is_boolean = matches!(value_of(expr), Some(Value::Boolean(_)));
+        self.classes.terms[literal].is_distinctive = !is_boolean;
+        literal
     }
 
     /// The term of a cast. A cast stands for its column only if it keeps the values as they are
@@ -251,10 +296,7 @@ impl Walker<'_> {
     /// The term of a scalar subquery's result.
     fn subquery(&mut self, query: &Query) -> Result<TermId> {
         let columns = self.scalar_query(query)?;
-        Ok(match columns.first() {
-            Some(column) => column.term,
-            None => self.classes.add(Binding::Free),
-        })
+        Ok(columns.first().map_or_else(|| self.classes.add(Binding::Free), |column| column.term))
     }
 
     /// The term of an EXISTS or IN test. The subquery adds its accesses, but the test's value is a
@@ -314,12 +356,12 @@ impl Walker<'_> {
     fn computed(&mut self, operands: &[TermId]) -> TermId {
         let is_constant =
             operands.iter().all(|&operand| self.classes.terms[operand].binding.is_one_value());
-        let uses_parameters = operands.iter().any(|&operand| {
+        let is_distinctive = operands.iter().any(|&operand| {
             let term = &self.classes.terms[operand];
-            term.uses_parameters || !term.parameters.is_empty()
+            term.is_distinctive || !term.parameters.is_empty()
         });
         let result = self.classes.add(if is_constant { Binding::Constant } else { Binding::Free });
-        self.classes.terms[result].uses_parameters = uses_parameters;
+        self.classes.terms[result].is_distinctive = is_distinctive;
         result
     }
 
@@ -335,7 +377,9 @@ impl Walker<'_> {
             // The elements arrive as rows, which a planner does not look at.
             return self.separately(|walker| walker.elements(array));
         }
-        if prevents_flattening(call) {
+        // Such a call needs exactly the rows of its own query, which therefore cannot be merged
+        // into an enclosing one.
+        if is_aggregate(call) || call.over.is_some() {
             self.classes.propagation.prevent_flattening();
         }
         let arguments = self.terms(call.arguments.iter().chain(&call.filter))?;
@@ -346,12 +390,12 @@ impl Walker<'_> {
         let depends_on_rows =
             name == "count" || call.star || call.within_group || call.over.is_some();
         // Without a FROM clause there is only one row, as in `VALUES (nextval('s'))`.
-        let varies_by_row =
-            VOLATILE_FUNCTIONS.contains(&name) && self.scopes.iter().any(|scope| !scope.is_empty());
-        if depends_on_rows || varies_by_row || returns_set(name) {
+        let is_volatile = VOLATILE_FUNCTIONS.contains(&name);
+        if depends_on_rows || (is_volatile && self.sees_tables()) || returns_set(call) {
             return Ok(self.classes.add(Binding::Free));
         }
         let result = self.computed(&arguments);
+        self.classes.terms[result].is_distinctive |= is_volatile;
         if is_immutable(name) {
             self.classes.fold(&arguments, result);
         }
@@ -363,7 +407,7 @@ impl Walker<'_> {
                 .filter_map(|&argument| self.classes.terms[argument].parameters.first());
             self.classes.terms[result].parameters = parameters.copied().collect();
         } else if !name.starts_with("pg_") && !SESSION_FUNCTIONS.contains(&name) {
-            // Any other function may be the user's own, and may run statements that we cannot see.
+            // Any other function may be the user's own, and may run statements that are not seen.
             self.opaque_function.get_or_insert_with(|| name.into());
         }
         Ok(result)

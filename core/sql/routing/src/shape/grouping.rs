@@ -8,8 +8,8 @@
 use super::AccessColumn;
 use super::classes::TermId;
 use super::expression::{is_immutable, operands};
-use super::walker::{Walker, find_column};
-use alloc::vec::Vec;
+use super::walker::{Result, Walker, find_column};
+use alloc::{collections::BTreeSet, vec::Vec};
 use shardlab_sql_syntax::ast::{Expr, ExprKind, OrderByExpr, Select, SelectItem};
 use shardlab_sql_value::Value;
 
@@ -33,37 +33,40 @@ fn by_alias<'s>(select: &'s Select, key: &Expr) -> Option<&'s Expr> {
 
 impl Walker<'_> {
     /// Sets `Access::is_grouped_by_key` for the tables of a SELECT whose sources are in scope.
-    pub(super) fn check_grouping(&mut self, select: &Select, order_by: &[OrderByExpr]) {
+    pub(super) fn check_grouping(
+        &mut self,
+        select: &Select,
+        order_by: &[OrderByExpr],
+    ) -> Result<()> {
         if select.group_by.is_empty() {
-            return;
+            return Ok(());
         }
-        let mut grouped = Vec::new();
+        let mut grouped = BTreeSet::new();
         for key in &select.group_by {
             let output = by_position(select, key).or_else(|| by_alias(select, key));
-            grouped.extend(self.bare_columns([key].into_iter().chain(output)));
+            let terms = self.bare_columns([key].into_iter().chain(output))?;
+            grouped.extend(terms.into_iter().filter_map(|term| self.classes.terms[term].column));
         }
-        for used in self.used_columns(select, order_by) {
+        for used in self.used_columns(select, order_by)? {
             let Some(AccessColumn { access, column }) = self.classes.terms[used].column else {
                 continue;
             };
-            let is_grouped = |column: usize| {
-                let wanted = Some(AccessColumn { access, column });
-                grouped.iter().any(|&term| self.classes.terms[term].column == wanted)
-            };
+            let is_grouped = |column: usize| grouped.contains(&AccessColumn { access, column });
             let table = &self.schema.tables()[self.classes.shape.accesses[access].table];
             let relies_on_key = !is_grouped(column) && table.identifies_row(is_grouped);
             self.classes.shape.accesses[access].is_grouped_by_key |= relies_on_key;
         }
+        Ok(())
     }
 
     /// The columns that a grouped query uses outside its aggregates.
-    fn used_columns(&self, select: &Select, order_by: &[OrderByExpr]) -> Vec<TermId> {
+    fn used_columns(&mut self, select: &Select, order_by: &[OrderByExpr]) -> Result<Vec<TermId>> {
         let sort_keys = order_by.iter().map(|key| &key.expr);
         let sort_keys = sort_keys.filter(|key| by_alias(select, key).is_none());
-        let mut used = self.bare_columns(sort_keys.chain(&select.having));
+        let mut used = self.bare_columns(sort_keys.chain(&select.having))?;
         for item in &select.items {
             match item {
-                SelectItem::Expr(expr, _) => used.extend(self.bare_columns([expr])),
+                SelectItem::Expr(expr, _) => used.extend(self.bare_columns([expr])?),
                 SelectItem::Star(table, _) => {
                     let sources = self.sources().iter();
                     let starred = sources.filter(|source| source.matches(table.as_ref()));
@@ -72,17 +75,22 @@ impl Walker<'_> {
                 }
             }
         }
-        used
+        Ok(used)
     }
 
     /// The current query's columns in `exprs`. The arguments of a function that is not known to be
     /// a scalar one are skipped, because it may be an aggregate.
-    fn bare_columns<'e>(&self, exprs: impl IntoIterator<Item = &'e Expr>) -> Vec<TermId> {
+    fn bare_columns<'e>(
+        &mut self,
+        exprs: impl IntoIterator<Item = &'e Expr>,
+    ) -> Result<Vec<TermId>> {
         let mut pending: Vec<&Expr> = exprs.into_iter().collect();
         let mut columns = Vec::new();
         while let Some(expr) = pending.pop() {
+            self.charge(1)?;
             match &expr.kind {
                 ExprKind::Column { table, name } => {
+                    self.charge_lookups(1)?;
                     let sources = self.sources().iter();
                     let mut matching = sources.filter(|source| source.matches(table.as_ref()));
                     columns.extend(
@@ -96,6 +104,6 @@ impl Walker<'_> {
                 _ => pending.extend(operands(expr)),
             }
         }
-        columns
+        Ok(columns)
     }
 }

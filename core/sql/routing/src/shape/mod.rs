@@ -9,11 +9,11 @@
 //! needs only one shard if the tables are co-located by those columns.
 //!
 //! `rewrite` parses a template, or `literals` finds the values of a statement that is already
-//! parsed. A `walker` then visits the syntax tree with the methods in
-//! `statement`, `query`, `cte`, `condition` and `expression`. The walker turns each column, value
-//! and computed expression into a *term*, and reports the equalities between terms to `classes`,
-//! which builds the shape. `propagation` and `subquery` find the part of those values that a
-//! planner can see, and `grouping` the queries that rely on a primary key.
+//! parsed. A `walker` then visits the syntax tree with the methods in `statement`, `query`, `from`,
+//! `cte`, `condition` and `expression`. The walker turns each column, value and computed expression
+//! into a *term*, and reports the equalities between terms to `classes`, which builds the shape.
+//! `propagation` and `subquery` find the part of those values that PostgreSQL's planner can see,
+//! and `grouping` finds the queries that rely on a primary key.
 //!
 //! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
 //! statement from being classified.
@@ -24,6 +24,7 @@ mod classes;
 mod condition;
 mod cte;
 mod expression;
+mod from;
 mod grouping;
 mod literals;
 mod propagation;

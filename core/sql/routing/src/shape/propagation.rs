@@ -11,9 +11,9 @@
 //! ```
 //!
 //! Each query or subquery is a *unit*, and its `Planning` says how it relates to its parent. A term
-//! within one unit is a node of a directed graph. A constant starts at the node where it is written,
-//! and follows the edges that equalities and pushed-down filters add. A single value follows every
-//! edge, whereas a list does not cross a join.
+//! within one unit is a node of a directed graph. A constant starts at the node where it is
+//! written, and follows the edges that equalities and pushed-down filters add. A single value
+//! follows every edge, whereas a list does not cross a join.
 //!
 //! The parent module defines *term*.
 

@@ -9,7 +9,12 @@
 //! requires a literal, as in `INTERVAL $1`.
 
 use crate::schema::{DEFAULT_SCHEMA_PREFIX, Schema};
-use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::String,
+    vec::Vec,
+};
 use shardlab_sql_syntax::{
     ParsedStatement, lexemes, parse, quote_identifier, statement::Statement,
 };
@@ -132,20 +137,23 @@ fn rewrite(schema: &Schema, tokens: &[&str]) -> String {
     let mut output = Vec::new();
     let mut position = 0;
     let mut clause = Clause::None;
-    // The clause around each open parenthesis.
+    // The clause around each open parenthesis or bracket.
     let mut outer_clauses = Vec::new();
     while position < tokens.len() {
         let (before, rest) = words.split_at(position);
         let previous = before.last().copied().unwrap_or_default();
-        let edit = unqualify(schema, clause, previous, rest, &cte_names)
+        // The FROM of `IS DISTINCT FROM` is followed by a value, even within a FROM clause.
+        let follows_operator = before.ends_with(&["distinct", "from"]);
+        let context = if follows_operator { Clause::Other } else { clause };
+        let edit = unqualify(schema, context, previous, rest, &cte_names)
             .or_else(|| simplify(previous, rest))
             .unwrap_or_else(|| Edit::replace(1, tokens[position]));
         match rest[0] {
-            "(" => {
+            "(" | "[" => {
                 outer_clauses.push(clause);
                 clause = Clause::None;
             }
-            ")" => clause = outer_clauses.pop().unwrap_or_default(),
+            ")" | "]" => clause = outer_clauses.pop().unwrap_or_default(),
             // The FROM of `IS DISTINCT FROM` or of `extract(year FROM t)` begins no clause.
             "from" if previous == "distinct" || clause == Clause::None => {}
             "from" => clause = Clause::From,
@@ -161,7 +169,7 @@ fn rewrite(schema: &Schema, tokens: &[&str]) -> String {
 
 /// The names that stand where a WITH clause would declare a CTE. A false match is harmless, since
 /// it only makes a table keep its schema.
-fn possible_cte_names<'w>(words: &[&'w str]) -> Vec<&'w str> {
+fn possible_cte_names<'w>(words: &[&'w str]) -> BTreeSet<&'w str> {
     let start = words.iter().position(|word| *word == "with").unwrap_or(words.len());
     let names = words[start..].windows(3).filter_map(|window| match *window {
         ["with" | "recursive" | ",", name, "as" | "("] => Some(name.trim_matches(['"', '`'])),
@@ -178,7 +186,7 @@ fn unqualify(
     clause: Clause,
     previous: &str,
     words: &[&str],
-    cte_names: &[&str],
+    cte_names: &BTreeSet<&str>,
 ) -> Option<Edit> {
     let [qualifier, ".", name, rest @ ..] = words else { return None };
     let [qualifier, name] = [qualifier, name].map(|word| word.trim_matches(['"', '`']));
@@ -195,7 +203,7 @@ fn unqualify(
     // A qualified name never denotes a CTE, so it must stay distinct from a CTE's name. The target
     // of CREATE VIEW, INSERT or UPDATE cannot be mistaken for one.
     let is_target = matches!(previous, "view" | "into" | "update");
-    if is_table && !is_target && cte_names.contains(&name) && !matches!(rest, ["(" | ".", ..]) {
+    if is_table && !is_target && cte_names.contains(name) && !matches!(rest, ["(" | ".", ..]) {
         let text = quote_identifier(&format!("{DEFAULT_SCHEMA_PREFIX}{name}"));
         return Some(Edit { length: 3, text });
     }

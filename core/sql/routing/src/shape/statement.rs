@@ -12,11 +12,12 @@
 //! The crate root defines *access*.
 
 use super::classes::{EqualTerms, TermId};
+use super::expression::{outputs_call, returns_set};
 use super::walker::{Columns, NamedTerm, Result, Walker, column_terms, find_column, not_in_schema};
 use super::{Binding, Operation};
 use crate::ColumnDefault;
 use alloc::vec::Vec;
-use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, QueryTerm};
+use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, QueryTerm, SelectItem};
 use shardlab_sql_syntax::statement::{
     Assignment, ConflictTarget, Delete, DoUpdate, Insert, OnConflictClause, Statement, Update,
 };
@@ -46,15 +47,24 @@ fn restates_column(expr: &Expr, column: &Ident) -> bool {
     }
 }
 
-/// Whether an INSERT may have more than one row. A SELECT without FROM has exactly one.
+/// Whether an INSERT may have more than one row. A SELECT without FROM has exactly one, unless it
+/// calls a function such as `unnest`.
 fn has_several_rows(insert: &Insert) -> bool {
     let Some(query) = &insert.rows else { return insert.csv.is_some() };
     let is_one_row = match &query.first {
         QueryTerm::Values(rows, _) => rows.len() == 1,
-        QueryTerm::Select(select) => select.from.is_empty(),
+        QueryTerm::Select(select) => select.from.is_empty() && !outputs_call(select, returns_set),
         QueryTerm::Query(_) => false,
     };
     !is_one_row || !query.set_operations.is_empty()
+}
+
+/// Whether the rows of an INSERT come from a query with a `*`.
+fn selects_star(insert: &Insert) -> bool {
+    let Some(QueryTerm::Select(select)) = insert.rows.as_ref().map(|query| &query.first) else {
+        return false;
+    };
+    select.items.iter().any(|item| matches!(item, SelectItem::Star(..)))
 }
 
 impl Walker<'_> {
@@ -116,15 +126,17 @@ impl Walker<'_> {
                 names.iter().map(|name| target_column(&columns, name)).collect::<Result<_>>()?
             }
         };
+        // The values of a COPY are not part of the statement. In `SELECT * FROM f()`, columns may
+        // be missing at any position, so the others cannot be matched with their targets.
+        let lacks_columns =
+            self.has_unknown_columns && values.len() < targets.len() && selects_star(insert);
+        let has_unknown_values = insert.csv.is_some() || lacks_columns;
         let mut new_row = Vec::new();
         for column in &columns {
             let position = targets.iter().position(|&target| target == column.term);
             let value = match position.and_then(|position| values.get(position)) {
+                _ if position.is_some() && has_unknown_values => self.classes.add(Binding::Free),
                 Some(given) => given.term,
-                // The values of a COPY are not part of the statement.
-                None if position.is_some() && insert.csv.is_some() => {
-                    self.classes.add(Binding::Free)
-                }
                 None => self.default_value(column.term),
             };
             if self.classes.terms[value].is_null {

@@ -1,8 +1,8 @@
 //! Decides how PostgreSQL plans each kind of subquery, which limits the constants that pass into it
 //! and out of it. `propagation` explains the three kinds of `Planning`.
 //!
-//! A plain SELECT in FROM, EXISTS or IN becomes a join. Anything that needs the subquery's rows as a
-//! whole, such as grouping or a LIMIT, prevents that. For example, the key in `WHERE c.id = $1`
+//! A plain SELECT in FROM, EXISTS or IN becomes a join. Anything that needs the subquery's rows as
+//! a whole, such as grouping or a LIMIT, prevents that. For example, the key in `WHERE c.id = $1`
 //! reaches `EXISTS (SELECT FROM orders WHERE customer_id = c.id)`, but not a subquery that counts
 //! the same orders.
 
@@ -47,8 +47,8 @@ impl Walker<'_> {
         result
     }
 
-    /// Runs `walk` in a unit of its own. A filter may be pushed down to the columns that it returns,
-    /// unless they are fenced.
+    /// Runs `walk` in a unit of its own. A filter may be pushed down to the columns that it
+    /// returns, unless they are fenced.
     pub(super) fn in_unit(
         &mut self,
         planning: Planning,
@@ -78,9 +78,14 @@ impl Walker<'_> {
         columns
     }
 
-    /// Walks a subquery that is used as a value. Its conditions do not filter the outer tables.
+    /// Walks a subquery that is used as a value. Its conditions do not filter the outer tables,
+    /// and it runs in full whatever its result is compared with.
     pub(super) fn scalar_query(&mut self, query: &Query) -> Result<Columns> {
-        self.preserving_rows(|walker| walker.expression_query(query, Planning::Separate))
+        let columns =
+            self.preserving_rows(|walker| walker.expression_query(query, Planning::Separate))?;
+        // The new scope makes the current query an enclosing one, whose columns stay open.
+        self.scoped(|walker| walker.fence(&columns, /* exempt */ &[]))?;
+        Ok(columns)
     }
 
     /// Walks the subquery of an EXISTS in a WHERE or ON condition.
@@ -97,6 +102,7 @@ impl Walker<'_> {
     pub(super) fn in_query(&mut self, query: &Query) -> Result<Columns> {
         let (unit, last_outer_block) = (self.classes.propagation.next_unit(), self.last_number);
         let columns = self.expression_query(query, planning(query))?;
+        self.charge_lookups(1)?;
         if self.is_correlated_after(last_outer_block) {
             self.classes.propagation.restrict(unit, Planning::Separate);
         }

@@ -7,8 +7,8 @@
 //! of `$1`.
 //!
 //! This module has the scopes and the limits on the work. The methods for each part of the grammar
-//! are in `statement`, `query`, `cte`, `condition` and `expression`. The parent module defines
-//! shapes, accesses and terms.
+//! are in `statement`, `query`, `from`, `cte`, `condition` and `expression`. The parent module
+//! defines terms.
 
 use super::classes::{Classes, TermId};
 use super::cte::DeclaredCte;
@@ -27,6 +27,14 @@ use shardlab_sql_value::limits::MAX_TABLE_REFS;
 const MAX_STEPS: usize = 500_000;
 /// Bounds the recursion, and with it the use of the stack.
 const MAX_DEPTH: usize = 128;
+/// Scanning this many items of a list counts as one step. A statement could otherwise make a list
+/// long and then have it scanned by each of its expressions, which takes quadratic time.
+const ITEMS_PER_STEP: usize = 32;
+/// The same measure for the parameters of a list, which are also copied and sorted.
+const PARAMETERS_PER_STEP: usize = 4;
+/// Bounds the work of planning, which searches the joins repeatedly.
+const MAX_JOINS: usize = 4_096;
+const TOO_COMPLEX: &str = "the statement is too complex to analyze";
 
 /// A result whose error tells the user why a statement was not understood.
 pub(super) type Result<T> = core::result::Result<T, String>;
@@ -129,6 +137,9 @@ pub(crate) fn of_statement(
     };
     walker.statement(statement)?;
     let mut shape = walker.classes.finish();
+    if shape.joins.len() > MAX_JOINS {
+        return Err(TOO_COMPLEX.into());
+    }
     merge_correlated_blocks(&mut shape, walker.correlations);
     for access in &mut shape.accesses {
         add_generated_updates(schema, access);
@@ -194,11 +205,32 @@ impl Source {
 impl Walker<'_> {
     /// Counts `steps` of work, and fails once the statement exceeds any limit on its complexity.
     pub(super) fn charge(&mut self, steps: usize) -> Result<()> {
-        self.steps += steps;
+        self.steps = self.steps.saturating_add(steps);
         let is_over_limit = self.steps > MAX_STEPS
             || self.depth > MAX_DEPTH
             || self.classes.shape.accesses.len() > MAX_TABLE_REFS;
-        if is_over_limit { Err("the statement is too complex to analyze".into()) } else { Ok(()) }
+        if is_over_limit { Err(TOO_COMPLEX.into()) } else { Ok(()) }
+    }
+
+    /// Counts the work of scanning a list of this many items.
+    pub(super) fn charge_scan(&mut self, items: usize) -> Result<()> {
+        self.charge(items / ITEMS_PER_STEP)
+    }
+
+    /// Counts the work of searching the names in scope and the correlations, `count` times.
+    pub(super) fn charge_lookups(&mut self, count: usize) -> Result<()> {
+        let columns: usize = self.scopes.iter().flatten().map(|source| source.columns.len()).sum();
+        self.charge_scan(count.saturating_mul(columns + self.correlations.len()))
+    }
+
+    /// Counts the work of one use of a term, which may copy all the parameters of a long list.
+    pub(super) fn charge_use(&mut self, term: TermId) -> Result<()> {
+        self.charge(self.classes.terms[term].parameters.len() / PARAMETERS_PER_STEP)
+    }
+
+    /// Whether the current query can refer to a table of its own or of an enclosing query.
+    pub(super) fn sees_tables(&self) -> bool {
+        self.scopes.iter().any(|scope| !scope.is_empty())
     }
 
     /// Runs `walk` one level deeper, so that the limit on depth bounds the recursion.

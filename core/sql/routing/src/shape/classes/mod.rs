@@ -4,23 +4,18 @@
 //! `a.x = b.y AND b.y = $1`, both columns equal `$1`, so both tables can be routed by that
 //! parameter.
 //!
-//! Each equality merges the classes of its two terms. A term's *binding* says what is known about
-//! its value: nothing, that it is one of several values, or that it is a single value. The root
-//! with the more specific binding stays the root, so the root tells what the whole class equals.
-//! The result is the statement's `Shape`.
-//!
-//! Not every equality filters every table. In `a LEFT JOIN b ON a.x = $1`, all rows of `a` are
-//! still read, so binding `a.x` to `$1` would wrongly route the statement to one shard. To prevent
-//! this, the accesses are numbered in the order in which they are found. Each equality remembers
-//! the first access that it may filter, here `b`. A merge is skipped if it would give a column of
-//! an earlier access another binding.
+//! A term's *binding* says what is known about its value: nothing, that it is one of several
+//! values, or that it is a single value. This module keeps the terms, and records each equality
+//! with the accesses that it may filter. Once the walk has ended, `merge` unites the classes and
+//! builds the statement's `Shape`.
 //!
 //! The crate root defines *access* and *class*, and the parent module defines *term*.
 
+mod merge;
+
 use super::propagation::{Node, Propagation};
-use super::{Access, AccessColumn, Binding, ColumnId, Equality, EquiJoin, JoinFilter, Shape};
+use super::{Access, AccessColumn, Binding, ColumnId, Shape};
 use alloc::{collections::BTreeMap, vec, vec::Vec};
-use core::mem::take;
 
 /// A position in `Classes::terms`. The parameters come first, so the term of `$1` is 0.
 pub(super) type TermId = usize;
@@ -42,6 +37,8 @@ pub(super) struct Term {
     /// For a root, the earliest access that has a column in the class. The output of a set
     /// operation counts as the columns of its operands.
     first_access: Option<usize>,
+    /// Whether the term occurs in a recorded equality, whose merge may still be skipped.
+    is_compared: bool,
     /// Whether the term took part in a merge. Only such columns appear in `Access::equalities`.
     is_equated: bool,
     /// See `Shape::inexact_lists`.
@@ -52,8 +49,9 @@ pub(super) struct Term {
     pub is_fenced: bool,
     /// Whether the term is certain to be NULL.
     pub is_null: bool,
-    /// Whether the term is a constant that is computed from parameters, such as `$1 + 1`.
-    pub uses_parameters: bool,
+    /// Whether the term is a constant that is expected to differ from the others in a list, as
+    /// `$1 + 1` and `random()` are, but `now()` is not.
+    pub is_distinctive: bool,
     /// See `Shape::predicates`.
     predicate: Option<usize>,
 }
@@ -122,17 +120,6 @@ pub(super) struct Classes {
     set_outputs: Vec<SetOutput>,
 }
 
-/// Ranks bindings by how specific they are. A merged class keeps the higher one.
-fn specificity(binding: &Binding) -> u8 {
-    match binding {
-        Binding::Free => 0,
-        Binding::Array(_) | Binding::Computed(_) => 1,
-        Binding::List(_) => 2,
-        Binding::Constant => 3,
-        Binding::Parameter(_) => 4,
-    }
-}
-
 impl Classes {
     /// Starts with one term for each of the statement's parameters.
     pub(super) fn new(parameter_count: usize) -> Self {
@@ -180,7 +167,7 @@ impl Classes {
     /// A list records only parameters, because only they have values by which a call can be routed.
     /// A template has parameters in place of its literals, so the remaining constants are
     /// expressions such as `now()`. A list of nothing but such constants is approximated as one
-    /// constant, unless they are computed from parameters.
+    /// constant, unless one of them `is_distinctive`.
     pub(super) fn add_alternatives(&mut self, values: &[TermId]) -> TermId {
         if let [first, rest @ ..] = values
             && rest.iter().all(|other| other == first)
@@ -204,7 +191,7 @@ impl Classes {
             parameters.dedup();
         }
         if parameters.is_empty() {
-            let is_computed = terms().any(|term| term.uses_parameters);
+            let is_computed = terms().any(|term| term.is_distinctive);
             let count = self.count_alternatives(values);
             return self.add(if is_computed {
                 Binding::Computed(count)
@@ -306,7 +293,7 @@ impl Classes {
             }
             let propagation = &mut self.propagation;
             propagation.add_equality(propagation.node(source), propagation.node(target));
-            if self.terms[source].binding.is_one_value() {
+            if self.terms[source].binding != Binding::Free {
                 self.pass_through_outer_joins(target, source);
             }
         }
@@ -330,7 +317,7 @@ impl Classes {
         }
     }
 
-    /// Gives the value of `column` to the columns with which an outer join equates it.
+    /// Gives the values of `column` to the columns with which an outer join equates it.
     ///
     /// In `a LEFT JOIN b ON a.k = b.k WHERE b.k = $1`, the filter discards every row that lacks a
     /// partner in `b`, so only the rows with `a.k = $1` matter. The same holds for either side of
@@ -348,7 +335,10 @@ impl Classes {
         }
     }
 
+    /// Adds an equality to those that `finish` merges.
     fn postpone_merge(&mut self, terms: EqualTerms) {
+        self.terms[terms.left].is_compared = true;
+        self.terms[terms.right].is_compared = true;
         let sides = [terms.left, terms.right].into_iter();
         let fenced = sides.filter(|&term| self.terms[term].is_fenced).collect();
         self.equalities.push(PendingEquality {
@@ -360,9 +350,7 @@ impl Classes {
 
     /// Whether the term has a value of its own, or occurs in an equality recorded so far.
     pub(super) fn is_constrained(&self, term: TermId) -> bool {
-        let mut equalities = self.equalities.iter().map(|equality| equality.terms);
-        self.terms[term].binding != Binding::Free
-            || equalities.any(|terms| terms.left == term || terms.right == term)
+        self.terms[term].binding != Binding::Free || self.terms[term].is_compared
     }
 
     /// Records an assignment of an UPDATE. `finish` decides whether it can change the column.
@@ -384,161 +372,8 @@ impl Classes {
     /// Records that `limit` is an upper or lower bound of `term`, if the bound is a value and the
     /// current condition may filter the term's access.
     pub(super) fn bound(&mut self, term: TermId, limit: TermId) {
-        let Term { column, is_fenced, .. } = self.terms[term];
-        let is_filtered = column.is_some_and(|column| column.access >= self.first_filtered);
-        if is_filtered && !is_fenced && self.terms[limit].binding.is_one_value() {
+        if self.is_filtered(term) && self.terms[limit].binding.is_one_value() {
             self.mark(term, |access| &mut access.bounded);
         }
-    }
-
-    /// Merges the recorded equalities and returns the finished shape.
-    pub(super) fn finish(mut self) -> Shape {
-        // Outer conditions go first, so that the values they fix can pass into the outer joins and
-        // subqueries. Within those, values go before joins: in `a LEFT JOIN b ON a.x = b.y AND
-        // b.y = $1`, `b.y` could no longer be bound once it shared a class with `a.x`.
-        // A fenced term goes last, or else it could join a class that gets a value afterwards.
-        self.equalities.sort_by_key(|equality| {
-            let PendingEquality { terms, first_filtered, .. } = *equality;
-            let is_free = |term: TermId| self.terms[term].binding == Binding::Free;
-            let is_nested_join = first_filtered > 0 && is_free(terms.left) && is_free(terms.right);
-            (first_filtered, !equality.fenced.is_empty(), is_nested_join)
-        });
-        for PendingEquality { terms, fenced, first_filtered } in take(&mut self.equalities) {
-            self.merge(terms, &fenced, first_filtered);
-        }
-        // An enclosing set operation was recorded after those inside it, and must go before them.
-        while let Some(SetOutput { output, operands, first_filtered }) = self.set_outputs.pop() {
-            self.push_into_operands(output, &operands, first_filtered);
-        }
-        // An assignment changes nothing if the column already equals the value, as in
-        // `SET a = $1 WHERE a = $1`.
-        for Assignment { column, value } in take(&mut self.assignments) {
-            if self.root(column) != self.root(value) {
-                self.mark(column, |access| &mut access.updated);
-            }
-        }
-        let constants = self.propagation.solve(|term| {
-            self.terms[term].is_only_element || !self.terms[term].binding.is_one_value()
-        });
-        self.number_classes(&constants);
-        self.shape
-    }
-
-    /// Finds the root of a term's class, and shortens the path to it on the way.
-    fn root(&mut self, mut term: TermId) -> TermId {
-        while let Some(parent) = self.terms[term].parent {
-            let grandparent = self.terms[parent].parent.unwrap_or(parent);
-            self.terms[term].parent = Some(grandparent);
-            term = parent;
-        }
-        term
-    }
-
-    /// Unites the classes of two terms, unless that would filter an access before `first_filtered`.
-    /// A merge is also skipped if it would give a value to one of the `fenced` terms.
-    fn merge(
-        &mut self,
-        EqualTerms { left, right, .. }: EqualTerms,
-        fenced: &[TermId],
-        first_filtered: usize,
-    ) {
-        // The join is recorded even if the merge is skipped, since it still suggests a relation.
-        if let (Some(left), Some(right)) = (self.terms[left].column, self.terms[right].column) {
-            self.shape.joins.push(EquiJoin { left, right });
-        }
-        for (source, target) in [(left, right), (right, left)] {
-            if !fenced.contains(&target) {
-                self.record_filter(source, target, first_filtered);
-            }
-        }
-        let mut roots = [self.root(left), self.root(right)];
-        // A class is protected if it has a column of an access that this condition cannot filter.
-        let is_protected =
-            |term: &Term| term.first_access.is_some_and(|access| access < first_filtered);
-        // Of two equally specific classes, a protected one keeps its binding.
-        roots.sort_by_key(|&root| {
-            (specificity(&self.terms[root].binding), is_protected(&self.terms[root]))
-        });
-        let [weak_root, strong_root] = roots;
-        let gives_value = self.terms[weak_root].binding == Binding::Free
-            && self.terms[strong_root].binding != Binding::Free;
-        let crosses_fence = gives_value && fenced.iter().any(|&term| self.root(term) == weak_root);
-        if weak_root == strong_root || crosses_fence {
-            return;
-        }
-        // After the merge, the weak class has the strong one's binding, which must not change a
-        // protected class. Two free classes may always merge, which is how `a LEFT JOIN b ON
-        // a.x = b.y` joins its columns. If two parameters merge, the application is assumed to pass
-        // one value for both, as it does when it repeats a tenant's ID for each table.
-        let (weak, strong) = (&self.terms[weak_root], &self.terms[strong_root]);
-        if is_protected(weak) && weak.binding != strong.binding {
-            return;
-        }
-        let first_access = weak.first_access.into_iter().chain(strong.first_access).min();
-        self.terms[strong_root].first_access = first_access;
-        self.terms[weak_root].parent = Some(strong_root);
-        self.terms[left].is_equated = true;
-        self.terms[right].is_equated = true;
-    }
-
-    /// Records that `source` restricts `target` by a join, if the condition may filter `target`.
-    fn record_filter(&mut self, source: TermId, target: TermId, first_filtered: usize) {
-        if let (Some(source), Some(target)) = (self.terms[source].column, self.terms[target].column)
-            && target.access >= first_filtered
-        {
-            self.shape.join_filters.push(JoinFilter { source, target });
-        }
-    }
-
-    /// Applies a condition on the output of a set operation to each operand.
-    ///
-    /// An operand with a value of its own stays apart, or else that value would filter the others.
-    /// In `SELECT k FROM a WHERE k = $1 UNION SELECT k FROM b`, nothing restricts `b.k`.
-    fn push_into_operands(&mut self, output: TermId, operands: &[TermId], first_filtered: usize) {
-        if !self.terms[output].is_equated {
-            return;
-        }
-        let roots: Vec<TermId> = operands.iter().map(|&operand| self.root(operand)).collect();
-        // Operands that are already equal to each other have no separate values to mix up.
-        let is_one_class = roots.iter().all(|&root| root == roots[0]);
-        for (&operand, root) in operands.iter().zip(roots) {
-            if is_one_class || self.terms[root].binding == Binding::Free {
-                let fenced = self.terms[operand].is_fenced.then_some(operand);
-                self.merge(EqualTerms::new(output, operand), fenced.as_slice(), first_filtered);
-            }
-        }
-    }
-
-    /// Numbers the classes that contain a column or reach one as a constant, and lists each such
-    /// column under its access.
-    fn number_classes(&mut self, constants: &BTreeMap<TermId, Vec<TermId>>) {
-        let mut numbers = BTreeMap::new();
-        for term in 0..self.terms.len() {
-            if let Some(AccessColumn { access, column }) = self.terms[term].column
-                && self.terms[term].is_equated
-            {
-                let root = self.root(term);
-                let class = *numbers.entry(root).or_insert_with(|| self.add_class(root));
-                self.shape.accesses[access].equalities.push(Equality { column, class });
-            }
-        }
-        for (&term, values) in constants {
-            let Some(AccessColumn { access, column }) = self.terms[term].column else { continue };
-            for &value in values {
-                let class = *numbers.entry(value).or_insert_with(|| self.add_class(value));
-                self.shape.accesses[access].constants.push(Equality { column, class });
-            }
-        }
-    }
-
-    /// Adds a class with the binding of `term` to the shape, and returns its number.
-    fn add_class(&mut self, term: TermId) -> usize {
-        let (term, class) = (&self.terms[term], self.shape.classes.len());
-        self.shape.classes.push(term.binding.clone());
-        self.shape.predicates.push(term.predicate);
-        if term.is_inexact {
-            self.shape.inexact_lists.push(class);
-        }
-        class
     }
 }
