@@ -30,7 +30,7 @@ impl Classes {
         }
     }
 
-    /// Gives the value of `column` to the columns with which an outer join equates it.
+    /// Gives the values of `column` to the columns with which an outer join equates it.
     pub(super) fn pass_through_outer_joins(&mut self, column: TermId, value: TermId) {
         let mut pending = vec![column];
         while let Some(column) = pending.pop() {
