@@ -161,10 +161,8 @@ fn an_application_may_already_give_a_backfilled_key() {
     );
     assert!(migrated.has_passed() && !migrated.to_string().contains("items"), "{migrated}");
     assert_eq!(failing_categories(&check("select * from items where order_id = 1")), ["scatter"]);
-    let fail_on = vec![Category::from_keyword("to-be-changed").unwrap()];
-    let insert = "insert into items (order_id) values (1)";
-    let verdict = run(TransactionMode::Server, insert, Policy { fail_on, ..default_policy() });
-    assert_eq!(failing_categories(&verdict), ["to-be-changed"]);
+    let outdated = check("insert into items (order_id) values (1)");
+    assert_eq!(failing_categories(&outdated), ["refused"]);
 }
 
 #[test]

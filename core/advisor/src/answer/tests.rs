@@ -34,7 +34,7 @@ fn each_cause_of_a_scatter_has_its_own_remedy() {
     );
     assert_eq!(
         change("select * from orders where total = $1"),
-        "Add orders.shop_id = ? if it is known; otherwise keep a lookup table by total."
+        "Add orders.shop_id = ? if it is known; otherwise, if each value has few rows, index total globally."
     );
     let join = "select * from orders join refunds on id = order_id where orders.shop_id = $1";
     assert!(change(join).starts_with("Add orders.shop_id = refunds.shop_id to the join"));

@@ -198,12 +198,16 @@ impl<'a> Pricing<'a> {
         };
         let moved_inputs = (1..visits.len()).filter(is_new_site).count();
         // A repair that brings the statement to one shard also ends its refusal. The other refusals
-        // are not priced here: no key avoids that of an upsert or of a grouping, and `hazards`
-        // covers key updates.
+        // are not priced here: `hazards` covers key updates, and a small change to the statement
+        // ends the rest under any design.
         let is_refused = self.plan.refusals.iter().any(|refusal| match refusal {
             Refusal::Join { .. } => moved_inputs > 0,
-            Refusal::KeylessWrite { .. } | Refusal::Lock => extra_cost > 0.0,
-            Refusal::KeyUpdate { .. } | Refusal::Upsert { .. } | Refusal::Grouping { .. } => false,
+            Refusal::KeylessWrite { .. } | Refusal::Lock | Refusal::Iteration => extra_cost > 0.0,
+            Refusal::KeyUpdate { .. }
+            | Refusal::Upsert { .. }
+            | Refusal::Grouping { .. }
+            | Refusal::NarrowKey { .. }
+            | Refusal::VolatileValue { .. } => false,
         });
         1.0 + extra_cost + DISTRIBUTED_JOIN * moved_inputs as f64 + REFUSAL * f64::from(is_refused)
     }

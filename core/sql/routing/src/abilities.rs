@@ -48,6 +48,15 @@ pub struct Abilities {
     /// Whether a query that groups by a primary key may use the table's other columns, other than
     /// on a reference table.
     pub groups_by_primary_key: bool,
+    /// Whether a conflict target or a GROUP BY must name the shard key too. The export adds it to
+    /// each unique key, after which the original columns no longer count as one.
+    pub needs_widened_keys: bool,
+    /// Whether a CTE that PostgreSQL would materialize is routed by its own conditions alone.
+    pub materializes_ctes: bool,
+    /// Whether recursive CTEs and grouping sets work on several shards at once.
+    pub iterates_across_shards: bool,
+    /// Whether an UPDATE may assign the result of a function such as `random()`.
+    pub assigns_volatile_values: bool,
 }
 
 /// The way in which a target joins rows that may be on different shards.
@@ -112,6 +121,10 @@ impl Abilities {
         locks_copies_on_first_shard: true,
         has_upserts: true,
         groups_by_primary_key: true,
+        needs_widened_keys: false,
+        materializes_ctes: false,
+        iterates_across_shards: true,
+        assigns_volatile_values: true,
     };
 
     /// PostgreSQL with hash partitions on other servers.
@@ -134,6 +147,10 @@ impl Abilities {
         locks_copies_on_first_shard: false,
         has_upserts: false,
         groups_by_primary_key: false,
+        needs_widened_keys: true,
+        materializes_ctes: true,
+        iterates_across_shards: true,
+        assigns_volatile_values: true,
     };
 
     /// Citus, with `citus.enable_repartition_joins` off.
@@ -156,6 +173,10 @@ impl Abilities {
         locks_copies_on_first_shard: false,
         has_upserts: true,
         groups_by_primary_key: true,
+        needs_widened_keys: true,
+        materializes_ctes: true,
+        iterates_across_shards: false,
+        assigns_volatile_values: false,
     };
 
     /// Vitess, whose global indexes are lookup vindexes.
@@ -178,6 +199,10 @@ impl Abilities {
         locks_copies_on_first_shard: false,
         has_upserts: true,
         groups_by_primary_key: true,
+        needs_widened_keys: false,
+        materializes_ctes: false,
+        iterates_across_shards: true,
+        assigns_volatile_values: true,
     };
 
     /// CockroachDB, which places the ranges of each table and index independently. A reference
@@ -201,6 +226,10 @@ impl Abilities {
         locks_copies_on_first_shard: false,
         has_upserts: true,
         groups_by_primary_key: true,
+        needs_widened_keys: false,
+        materializes_ctes: true,
+        iterates_across_shards: true,
+        assigns_volatile_values: true,
     };
 
     /// MongoDB, which balances each collection independently.
@@ -223,6 +252,10 @@ impl Abilities {
         locks_copies_on_first_shard: false,
         has_upserts: true,
         groups_by_primary_key: true,
+        needs_widened_keys: false,
+        materializes_ctes: false,
+        iterates_across_shards: true,
+        assigns_volatile_values: true,
     };
 
     /// Cassandra. Equal keys in one keyspace have the same replicas, but no request can use that:
@@ -246,6 +279,10 @@ impl Abilities {
         locks_copies_on_first_shard: false,
         has_upserts: true,
         groups_by_primary_key: true,
+        needs_widened_keys: false,
+        materializes_ctes: false,
+        iterates_across_shards: true,
+        assigns_volatile_values: true,
     };
 
     /// DynamoDB, with one DynamoDB table for each table of the schema.
@@ -268,6 +305,10 @@ impl Abilities {
         locks_copies_on_first_shard: false,
         has_upserts: true,
         groups_by_primary_key: true,
+        needs_widened_keys: false,
+        materializes_ctes: false,
+        iterates_across_shards: true,
+        assigns_volatile_values: true,
     };
 
     /// Whether the rows of one table can supply the keys of another.

@@ -59,5 +59,5 @@ pub use plan::{Keys, Plan, Reach, Refusal, Router, SideEffect, SideEffectKind, S
 pub use route::Route;
 pub use schema::{Column, ColumnDefault, ColumnKind, ForeignKey, Index, ParsedCall, Schema, Table};
 pub use shape::Shape;
-pub use tally::{Category, Entry, Tally, TransactionLog};
+pub use tally::{Category, Entry, Tally, TransactionLog, fingerprint};
 pub use transaction::{Spread, Transaction};

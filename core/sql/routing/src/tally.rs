@@ -147,7 +147,11 @@ impl Tally {
         self.statements += 1;
         let plan = router.plan(shape);
         let explanation = router.explain(shape, &plan);
-        let (route, fingerprint) = (explanation.route, fingerprint(template));
+        // A plan assumes that an INSERT will learn of a backfilled key. The application that is
+        // observed here is the one that would run, so its INSERT must have done so.
+        let is_outdated = shape.accesses.iter().any(|access| router.lacks_backfilled_key(access));
+        let route = if is_outdated { Route::Refused } else { explanation.route };
+        let fingerprint = fingerprint(template);
         if explanation.needs_attention {
             let entry = self.count(Category::Statement(route), fingerprint, || printable(template));
             entry.explain(&explanation.reason, &explanation.remedy);
@@ -294,7 +298,8 @@ fn without_middle(mut sql: String) -> String {
 
 /// A hash that is equal for templates that differ only in spacing, in the numbers and casts of
 /// their parameters, or in the lengths of their lists of values or of rows.
-fn fingerprint(template: &str) -> u64 {
+#[must_use]
+pub fn fingerprint(template: &str) -> u64 {
     let mut kept: Vec<&str> = Vec::new();
     for token in scan(template) {
         // Drivers that put values into the text write these as keywords, which templates keep.

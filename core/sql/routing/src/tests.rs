@@ -123,8 +123,7 @@ const ROUTES: &str = "
     one sca one one sev  select * from customers c where id = $1 and (name = $2 or exists (select 1 from orders where customer_id = c.id))
     one sca one one sev  select * from customers c where id = $1 and name in (select total from orders where customer_id = c.id)
     one one one one sev  with o as (select * from orders) select * from customers c left join o on customer_id = c.id where c.id = $1
-    one sca one one one  with o as materialized (select * from orders) select * from o where customer_id = $1
-    one sca one one one  with o as (select * from orders) select * from o a join o b using (customer_id) where customer_id = $1
+    one sca sca one one  with o as (select * from orders) select * from o a join o b using (customer_id) where customer_id = $1
     one one one one one  with o as not materialized (select * from orders) select * from o a join o b using (customer_id) where customer_id = $1
     one one one one one  with unused as (select * from orders) select * from countries
     one one one one sev  select * from (select id from customers union select customer_id from orders) s where id = $1
@@ -151,6 +150,14 @@ const ROUTES: &str = "
     con one one one one  delete from products where id = $1
     sca sca sca sca ref  update orders set total = $2 where id = $1
     sev one one ref ref  update events set at = $2 where at = $1
+    one one ref one one  update products set price = round(random()) where id = $1
+    one one one one one  update settings set value = random()
+    con ref ref con con  insert into customers values ($1, $2, $3) on conflict (email) do nothing
+    one ref ref one one  select name, count(*) from customers where id = $1 group by email
+    one sca sca one one  with o as materialized (select * from orders) select * from o where customer_id = $1
+    one one one one one  with o as materialized (select * from orders where customer_id = $1) select * from o
+    sca sca ref sca sca  select sum(total) from orders group by rollup (product_id)
+    one one one one one  select sum(total) from orders where customer_id = $1 group by rollup (product_id)
     sca sca ref ref ref  update events set at = $2 where kind = $1
     eve eve eve eve eve  update countries set name = $1
 ";
@@ -284,7 +291,7 @@ Scatter: 2 of 3
   2 calls
     select * from orders where id in ($1, $2)
     Without a value for orders.customer_id, it goes to every shard.
-    Add orders.customer_id = ? if it is known; otherwise keep a lookup table by id.
+    Add orders.customer_id = ? if it is known; otherwise, if each value has few rows, index id globally.
 ";
     assert_eq!(counted.to_string(), expected);
 }
@@ -330,4 +337,12 @@ fn a_write_that_looks_up_its_one_row_writes_one_place() {
         assert_eq!(transaction.spread(), crate::Spread::ReadsSeveral);
         assert_eq!(transaction.place_count(), Some(2));
     });
+}
+
+#[test]
+fn a_scatter_that_changes_one_row_is_no_cross_shard_write() {
+    let rename = "update customers set name = $2 where email = $1";
+    let counted = tally(&[&[("select * from countries", &[]), (rename, &["'a'", "'b'"])]]);
+    assert_eq!(counted.calls(Category::Statement(Route::Scatter)), 1);
+    assert_eq!(counted.calls(Category::CrossShardWrite), 0);
 }

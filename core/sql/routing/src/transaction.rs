@@ -89,7 +89,10 @@ impl Transaction {
             };
             self.used.others += usize::from(has_further_place);
             if access.operation != Operation::Read {
-                self.written.add_rows(&call);
+                // A search for one row may ask every shard, but only one of them changes.
+                let finds_one_row = call.reach.is_scatter() && call.fixes_unique_key();
+                let reach = if finds_one_row { Reach::Key(Keys::One) } else { call.reach };
+                self.written.add_rows(&AccessCall { reach, ..call });
             }
         }
         for effect in &plan.side_effects {
@@ -186,6 +189,11 @@ impl AccessCall<'_> {
         let classes = self.key().iter().map(|&column| self.access.class_of(column));
         let classes: Option<Vec<usize>> = classes.collect();
         classes.map_or_else(Vec::new, |classes| key_hashes(self.shape, &classes, self.arguments))
+    }
+
+    fn fixes_unique_key(&self) -> bool {
+        let is_fixed = |column| self.shape.binding(self.access, column).is_one_value();
+        self.router.table(self.access).identifies_row(is_fixed)
     }
 
     /// Whether the shard key has further values, which are computed.

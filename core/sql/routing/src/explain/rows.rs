@@ -2,7 +2,7 @@
 
 use super::{Explainer, Finding};
 use crate::shape::{Access, Binding, Operation};
-use crate::{Keys, Reach, Refusal, Route, Step};
+use crate::{ColumnKind, Joins, Keys, Reach, Refusal, Route, Step};
 use alloc::{format, string::String, vec::Vec};
 
 impl Explainer<'_> {
@@ -158,7 +158,7 @@ impl Explainer<'_> {
         } else if includes_key(&access.ranges) {
             format!("Hashing scatters a range of {key}; list its values with IN if they are few.")
         } else if let Some(columns) = table.unique_key(|column| given.contains(&column)) {
-            format!("Pass {key} along with {}, and add {filter}.", self.columns(access, columns))
+            self.unique_search_remedy(access, columns)
         } else if let Some(source) = self.source_of_key(access) {
             let source = self.name(source);
             format!("Read {source} first, then add {filter} with the values that it returns.")
@@ -166,11 +166,32 @@ impl Explainer<'_> {
             format!("Add {filter} and run it once for each value, so that it commits on one shard.")
         } else if !given.is_empty() {
             let filtered = self.columns(access, &given);
-            format!("Add {filter} if it is known; otherwise keep a lookup table by {filtered}.")
+            format!(
+                "Add {filter} if it is known; otherwise, if each value has few rows, index {filtered} globally."
+            )
         } else if gives_any_value {
             format!("Add {filter} if the caller needs only one value; otherwise cache the result.")
         } else {
             format!("Add {filter}, or run it on an analytics copy if it must cover all rows.")
+        }
+    }
+
+    /// The remedy for a search by a unique key. An ID usually comes from an earlier result, which
+    /// had the shard key too. A name or an e-mail address comes from a person, as in a login, and
+    /// the search is then the way to learn the shard key.
+    fn unique_search_remedy(&self, access: &Access, columns: &[usize]) -> String {
+        let (key, filter) = (self.key(access), self.key_filter(access));
+        let searched = self.columns(access, columns);
+        let is_id = |&column: &usize| {
+            let kind = self.router.table(access).columns[column].kind;
+            matches!(kind, ColumnKind::Integer | ColumnKind::Uuid)
+        };
+        if columns.iter().all(is_id) && !self.router.is_key_unique(access) {
+            format!("Pass {key} along with {searched}, and add {filter}.")
+        } else {
+            format!(
+                "Index {searched} globally, unless the caller knows {key} and can add {filter}."
+            )
         }
     }
 
@@ -226,6 +247,8 @@ impl Explainer<'_> {
         let colocation = self.router.colocation(left.table);
         let are_colocated =
             colocation.is_some() && colocation == self.router.colocation(right.table);
+        // PostgreSQL does not carry a value out of every subquery, so a join may not be enough.
+        let needs_own_filter = abilities.joins == Joins::OnCoordinator && left.block != right.block;
 
         if [left.operation, right.operation].contains(&Operation::Insert) {
             "Read the rows first, then insert them with explicit keys.".into()
@@ -234,6 +257,12 @@ impl Explainer<'_> {
                 .into()
         } else if left.table == right.table {
             format!("Also equate {} on both sides, if the matching rows share it.", self.key(left))
+        } else if are_colocated && !has_two_keys && needs_own_filter {
+            format!(
+                "Filter by both {} and {}, if the matching rows share the value.",
+                self.key_filter(left),
+                self.key_filter(right)
+            )
         } else if are_colocated && !has_two_keys {
             format!(
                 "Add {} to the join, if the matching rows share it.",

@@ -1,7 +1,7 @@
 //! The findings on the side effects of writes, and on what the target refuses.
 
 use super::{Explainer, Finding};
-use crate::shape::{Access, Operation};
+use crate::shape::Access;
 use crate::{KeyUpdates, Refusal, Route, SideEffect, SideEffectKind, TableLayout};
 use alloc::{format, string::String, vec::Vec};
 
@@ -55,6 +55,28 @@ impl Explainer<'_> {
                     self.name(&accesses[access])
                 ),
                 "List every column that the query uses outside an aggregate in GROUP BY.".into(),
+            ),
+            Refusal::NarrowKey { access } => {
+                let access = &accesses[access];
+                let (table, key) = (self.name(access), self.key(access));
+                let clause = if access.is_upsert { "the conflict target" } else { "GROUP BY" };
+                (
+                    format!(
+                        "On {target}, every unique key of {table} includes {key}, but {clause} lacks it."
+                    ),
+                    format!("Add {key} to {clause}."),
+                )
+            }
+            Refusal::VolatileValue { access } => (
+                format!(
+                    "{target} refuses a volatile function in an UPDATE of {}.",
+                    self.name(&accesses[access])
+                ),
+                "Compute the value first, and pass it as a parameter.".into(),
+            ),
+            Refusal::Iteration => (
+                format!("{target} runs recursive CTEs and grouping sets only on one shard."),
+                "Give every table the same value of the shard key, also within each CTE.".into(),
             ),
             Refusal::Lock => (
                 format!("{target} locks rows only in a query that needs one shard."),
@@ -158,16 +180,12 @@ impl Explainer<'_> {
 
     /// The problem of an INSERT that does not know yet of a backfilled key.
     fn missing_backfill(&self, access: &Access) -> Option<Finding> {
-        let sharding = self.router.sharding(access)?;
-        let is_omitted = |column: &usize| {
-            access.class_of(*column).is_none() || access.defaulted.contains(column)
-        };
-        let lacks_key = access.operation == Operation::Insert
-            && sharding.is_backfilled
-            && sharding.key.iter().any(is_omitted);
-        lacks_key.then(|| Finding {
+        self.router.lacks_backfilled_key(access).then(|| Finding {
             route: Route::OneShard,
-            problem: format!("The insert lacks the new column {}.", self.qualified_key(access)),
+            problem: format!(
+                "The insert lacks the new column {}, and would fail after the migration.",
+                self.qualified_key(access)
+            ),
             change: format!("Supply {}, with the value that the parent row has.", self.key(access)),
         })
     }
@@ -176,12 +194,14 @@ impl Explainer<'_> {
     fn restated_key(&self, position: usize, access: &Access) -> Option<Finding> {
         let is_tolerated = self.router.abilities.key_updates != KeyUpdates::Move
             && !self.plan.refusals.contains(&Refusal::KeyUpdate { access: position });
+        let condition = if self.router.abilities.key_updates == KeyUpdates::OnlyRestated {
+            "unless the value is the one in WHERE"
+        } else {
+            "if that would move the row to another shard"
+        };
         (is_tolerated && self.router.assigns_key(access)).then(|| Finding {
             route: Route::OneShard,
-            problem: format!(
-                "Assigning {} fails if that would move the row to another shard.",
-                self.assigned_key(access)
-            ),
+            problem: format!("Assigning {} fails {condition}.", self.assigned_key(access)),
             change: self.key_update_remedy(access),
         })
     }

@@ -17,7 +17,7 @@ mod reach;
 mod refusals;
 mod writes;
 
-use crate::shape::{Access, Shape};
+use crate::shape::{Access, Operation, Shape};
 use crate::{Abilities, Layout, Route, Schema, Sharding, Table};
 use alloc::vec::Vec;
 
@@ -118,8 +118,14 @@ pub enum Refusal {
     Upsert { access: usize },
     /// The query groups by the access's primary key, and uses its other columns ungrouped.
     Grouping { access: usize },
+    /// The access's conflict target or GROUP BY names a unique key without the shard key.
+    NarrowKey { access: usize },
+    /// The access assigns the result of a volatile function.
+    VolatileValue { access: usize },
     /// The statement locks rows on several shards.
     Lock,
+    /// The statement has a recursive CTE or grouping sets, and needs several shards.
+    Iteration,
 }
 
 impl Reach {
@@ -278,6 +284,16 @@ impl<'a> Router<'a> {
         self.sharding(access).is_some_and(|sharding| {
             self.table(access).identifies_row(|column| sharding.key.contains(&column))
         })
+    }
+
+    /// Whether an access is an INSERT that does not know yet of a backfilled key.
+    pub(crate) fn lacks_backfilled_key(&self, access: &Access) -> bool {
+        let is_omitted = |column: &usize| {
+            access.class_of(*column).is_none() || access.defaulted.contains(column)
+        };
+        let lacks_key =
+            |sharding: &Sharding| sharding.is_backfilled && sharding.key.iter().any(is_omitted);
+        access.operation == Operation::Insert && self.sharding(access).is_some_and(lacks_key)
     }
 
     /// Whether an UPDATE or an upsert may change the access's shard key.

@@ -127,7 +127,9 @@ impl<'a> Router<'a> {
         if !self.abilities.filters_full_joins && access.fully_joined.contains(&column) {
             return None;
         }
-        if self.abilities.joins == Joins::OnCoordinator && access.operation != Operation::Insert {
+        let needs_constant = self.abilities.joins == Joins::OnCoordinator
+            || (self.abilities.materializes_ctes && access.is_materialized);
+        if needs_constant && access.operation != Operation::Insert {
             let constant = access.constants.iter().find(|constant| constant.column == column)?;
             return Some(constant.class);
         }

@@ -5,7 +5,7 @@
 //! requests with which the application would replace it.
 
 use super::{Keys, Plan, Reach, Refusal, Router};
-use crate::shape::{AccessColumn, EquiJoin, Operation, Shape};
+use crate::shape::{Access, AccessColumn, EquiJoin, Operation, Shape};
 use crate::{Joins, KeyUpdates, Route};
 use alloc::vec::Vec;
 
@@ -18,28 +18,53 @@ impl Router<'_> {
             refusals.extend(self.join_across_sites(shape, plan));
         }
         for (position, (access, step)) in shape.accesses.iter().zip(&plan.steps).enumerate() {
-            if self.assigns_key(access) && !self.may_assign_key(step.reach) {
-                refusals.push(Refusal::KeyUpdate { access: position });
-            }
-            let changes_rows = matches!(access.operation, Operation::Update | Operation::Delete);
-            if changes_rows && step.reach.is_scatter() && !abilities.scatters_writes {
-                refusals.push(Refusal::KeylessWrite { access: position });
-            }
-            if access.is_upsert && step.reach != Reach::AnyShard && !abilities.has_upserts {
-                refusals.push(Refusal::Upsert { access: position });
-            }
-            if access.is_grouped_by_key
-                && step.reach != Reach::AnyShard
-                && !abilities.groups_by_primary_key
-            {
-                refusals.push(Refusal::Grouping { access: position });
-            }
+            refusals.extend(self.access_refusals(position, access, step.reach));
         }
         let spans_shards = plan.route_of_rows() != Route::OneShard;
         if shape.locks_rows && spans_shards && !abilities.locks_across_shards {
             refusals.push(Refusal::Lock);
         }
+        if shape.iterates && spans_shards && !abilities.iterates_across_shards {
+            refusals.push(Refusal::Iteration);
+        }
         refusals
+    }
+
+    /// The refusals that concern only the access at `position`.
+    fn access_refusals(&self, position: usize, access: &Access, reach: Reach) -> Vec<Refusal> {
+        let abilities = self.abilities;
+        let mut refusals = Vec::new();
+        if self.assigns_key(access) && !self.may_assign_key(reach) {
+            refusals.push(Refusal::KeyUpdate { access: position });
+        }
+        let changes_rows = matches!(access.operation, Operation::Update | Operation::Delete);
+        if changes_rows && reach.is_scatter() && !abilities.scatters_writes {
+            refusals.push(Refusal::KeylessWrite { access: position });
+        }
+        if access.assigns_volatile_value
+            && reach != Reach::FirstShard
+            && !abilities.assigns_volatile_values
+        {
+            refusals.push(Refusal::VolatileValue { access: position });
+        }
+        let is_copied = reach == Reach::AnyShard;
+        if access.is_upsert && !is_copied && !abilities.has_upserts {
+            refusals.push(Refusal::Upsert { access: position });
+        } else if access.is_grouped_by_key && !is_copied && !abilities.groups_by_primary_key {
+            refusals.push(Refusal::Grouping { access: position });
+        } else if abilities.needs_widened_keys && self.names_narrow_key(access) {
+            refusals.push(Refusal::NarrowKey { access: position });
+        }
+        refusals
+    }
+
+    /// Whether an access relies on a unique key, but lists its columns without the shard key.
+    fn names_narrow_key(&self, access: &Access) -> bool {
+        let Some(sharding) = self.sharding(access) else { return false };
+        let grouped = access.is_grouped_by_key.then_some(&access.grouped);
+        access.conflict_columns.iter().chain(grouped).any(|listed| {
+            sharding.key.is_empty() || sharding.key.iter().any(|column| !listed.contains(column))
+        })
     }
 
     fn may_assign_key(&self, reach: Reach) -> bool {

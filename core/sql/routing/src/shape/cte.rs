@@ -54,6 +54,9 @@ struct Reference {
     /// The offset of the name in the statement's text.
     offset: u32,
     unit: UnitId,
+    /// The first of the accesses that the walk of the CTE's query added, and their number.
+    first_access: usize,
+    access_count: usize,
 }
 
 impl Walker<'_> {
@@ -98,6 +101,7 @@ impl Walker<'_> {
             }
         };
         let unit = self.classes.propagation.next_unit();
+        let first_access = self.classes.shape.accesses.len();
         // The body cannot see the names that were declared after it.
         let later_ctes = self.ctes.split_off(position);
         if expansion.is_recursive {
@@ -116,8 +120,11 @@ impl Walker<'_> {
         // A row that a reference filters out may still lead the recursion to rows that it keeps.
         if expansion.is_recursive {
             self.fence(&columns, /* exempt */ &[])?;
+            self.classes.shape.iterates = true;
         }
-        self.plan_reference(position, &expansion, Reference { offset: name.span.start, unit });
+        let access_count = self.classes.shape.accesses.len() - first_access;
+        let reference = Reference { offset: name.span.start, unit, first_access, access_count };
+        self.plan_reference(position, &expansion, reference);
         Ok(renamed(columns, &expansion.column_aliases))
     }
 
@@ -131,8 +138,12 @@ impl Walker<'_> {
             || !expansion.query.locks.is_empty()
             || hint.copied().unwrap_or(is_shared);
         if is_materialized {
-            self.classes.propagation.restrict(first.unit, Planning::Separate);
-            self.classes.propagation.restrict(reference.unit, Planning::Separate);
+            for Reference { unit, first_access, access_count, .. } in [first, reference] {
+                self.classes.propagation.restrict(unit, Planning::Separate);
+                for access in &mut self.classes.shape.accesses[first_access..][..access_count] {
+                    access.is_materialized = true;
+                }
+            }
         }
     }
 

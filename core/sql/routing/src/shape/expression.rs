@@ -119,6 +119,18 @@ pub(super) fn outputs_call(select: &Select, is_wanted: fn(&FunctionCall) -> bool
     false
 }
 
+/// Whether an expression calls a volatile function, other than in a subquery.
+pub(super) fn is_volatile(expr: &Expr) -> bool {
+    match &expr.kind {
+        ExprKind::Call(call) => {
+            VOLATILE_FUNCTIONS.contains(&call.name.text.as_str())
+                || call.arguments.iter().any(is_volatile)
+        }
+        ExprKind::Cast(operand, _) => is_volatile(operand),
+        _ => operands(expr).into_iter().any(is_volatile),
+    }
+}
+
 /// The direct subexpressions of an operator, from left to right except in a CASE.
 pub(super) fn operands(expr: &Expr) -> Vec<&Expr> {
     match &expr.kind {

@@ -45,7 +45,10 @@ impl Walker<'_> {
         for key in &select.group_by {
             let output = by_position(select, key).or_else(|| by_alias(select, key));
             let terms = self.bare_columns([key].into_iter().chain(output))?;
-            grouped.extend(terms.into_iter().filter_map(|term| self.classes.terms[term].column));
+            for term in terms {
+                grouped.extend(self.classes.terms[term].column);
+                self.classes.mark(term, |access| &mut access.grouped);
+            }
         }
         for used in self.used_columns(select, order_by)? {
             let Some(AccessColumn { access, column }) = self.classes.terms[used].column else {

@@ -62,6 +62,8 @@ pub struct Shape {
     pub join_filters: Vec<JoinFilter>,
     /// Whether the statement has a clause such as FOR UPDATE.
     pub locks_rows: bool,
+    /// Whether the statement has a recursive CTE or grouping sets, which read rows repeatedly.
+    pub iterates: bool,
 }
 
 /// The fact that only those rows of `target` matter which match a row of `source`. An inner join
@@ -136,6 +138,12 @@ pub struct Access {
     pub inserts_several_rows: bool,
     /// Whether an INSERT has ON CONFLICT with a target, or ON DUPLICATE KEY UPDATE.
     pub is_upsert: bool,
+    /// The plain columns of an upsert's conflict target; `None` unless it is a list.
+    pub conflict_columns: Option<Vec<usize>>,
+    /// Whether an UPDATE assigns the result of a volatile function.
+    pub assigns_volatile_value: bool,
+    /// Whether the access is in a CTE that PostgreSQL plans apart from the query that reads it.
+    pub is_materialized: bool,
     /// Numbers the query blocks, such as a SELECT or an UPDATE with its FROM clause. A correlated
     /// subquery cannot run by itself, and so has the number of the block to which it refers.
     pub block: usize,
@@ -146,6 +154,8 @@ pub struct Access {
     pub is_grouped: bool,
     /// Whether a query groups by a unique key of the table, and uses other columns ungrouped.
     pub is_grouped_by_key: bool,
+    /// The columns that a GROUP BY lists.
+    pub grouped: Vec<usize>,
 }
 
 /// The action that an access performs on its table.

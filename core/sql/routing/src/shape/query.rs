@@ -201,6 +201,7 @@ impl Walker<'_> {
         let columns = self.select_list(&select.items)?;
         // The total of a ROLLUP needs all rows, whichever groups a later filter keeps.
         if !select.grouping_sets.is_empty() {
+            self.classes.shape.iterates = true;
             self.fence(&columns, /* exempt */ &[])?;
         }
         // A filter on a partition's key removes whole partitions, and leaves the others unchanged.

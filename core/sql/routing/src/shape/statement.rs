@@ -12,7 +12,7 @@
 //! The crate root defines *access*.
 
 use super::classes::{EqualTerms, TermId};
-use super::expression::{outputs_call, returns_set};
+use super::expression::{is_volatile, outputs_call, returns_set};
 use super::walker::{Columns, NamedTerm, Result, Walker, column_terms, find_column, not_in_schema};
 use super::{Binding, Operation};
 use crate::ColumnDefault;
@@ -93,6 +93,10 @@ impl Walker<'_> {
 
     fn update(&mut self, update: &Update) -> Result<Columns> {
         let columns = self.access(&update.table, Operation::Update)?;
+        if let Some(access) = self.classes.shape.accesses.last_mut() {
+            access.assigns_volatile_value =
+                update.assignments.iter().any(|assignment| is_volatile(&assignment.value));
+        }
         self.declare(&update.alias.as_ref().unwrap_or(&update.table).text, columns.clone());
         self.filtered_tables(&update.from, update.filter.as_ref())?;
         for Assignment { column: name, value: expr } in &update.assignments {
@@ -112,7 +116,15 @@ impl Walker<'_> {
 
     fn insert(&mut self, insert: &Insert) -> Result<Columns> {
         let columns = self.access(&insert.table, Operation::Insert)?;
+        let target = insert.on_conflict.as_ref().map(|clause| &clause.target);
+        let conflict_columns =
+            target.filter(|target| matches!(target, ConflictTarget::Keys(_))).map(|target| {
+                let is_listed =
+                    |&column: &usize| self.is_conflict_column(target, columns[column].term);
+                (0..columns.len()).filter(is_listed).collect()
+            });
         if let Some(access) = self.classes.shape.accesses.last_mut() {
+            access.conflict_columns = conflict_columns;
             access.inserts_several_rows = has_several_rows(insert);
             access.is_upsert = insert.on_conflict.is_some();
         }
