@@ -342,7 +342,9 @@ impl Walker<'_> {
             _ => false,
         };
         if operands_share_kind {
-            for &operand in &terms {
+            // The third operand of LIKE is its escape character, which is no such value.
+            let count = if matches!(expr.kind, ExprKind::Like { .. }) { 2 } else { terms.len() };
+            for &operand in terms.iter().take(count) {
                 self.classes.associate(terms[0], operand);
             }
         }
