@@ -103,7 +103,8 @@ fn the_reports_commands_isolate_a_tenant() {
     let mut lines = vec![format!("sql source '{SCHEMA}'")];
     for (step, number) in advice.steps.iter().zip(1..) {
         // The export has two shards, on which no tenant is large enough for this advice.
-        let command = step.command.replace("MODULUS 8", "MODULUS 2");
+        let command =
+            step.command.replace("MODULUS 8", "MODULUS 2").replace("VALUES (8)", "VALUES (2)");
         lines.push(format!("cat > step-{number} <<'END'\n{command}\nEND"));
     }
     lines.push(include_str!("fixtures/online/isolation.sh").into());

@@ -166,3 +166,21 @@ fn the_commands_for_isolation_fit_the_target() {
     assert!(steps(Target::Vitess)[0].command.starts_with("SELECT `tenant_id`"));
     assert!(steps(Target::Postgres)[1].command.contains("FROM \"invoice"));
 }
+
+#[test]
+fn the_shard_that_receives_the_tenant_is_sized_before_the_migration() {
+    for target in [Target::Postgres, Target::Citus, Target::Vitess] {
+        let options = Options { target, shards: 6, ..Options::default() };
+        let advisor = Advisor::new(invoicing(45), options).unwrap();
+        // The shard gets 45 % of 21 TB and a sixth of the rest, and a server may hold 5.6 TB.
+        let explanation = advisor.report().isolation.unwrap().explanation;
+        for part in ["or 11.4 TB today", "3 times as large as the others from the start"] {
+            assert!(explanation.contains(part), "{explanation}");
+        }
+        let files = export(&advisor.input.schema, best(&advisor), &advisor.options).files;
+        let runbook = &files.iter().find(|file| file.name == "runbook.md").unwrap().text;
+        assert!(runbook.contains("large enough for it from the start"), "{runbook}");
+        let has_estimate = runbook.contains("stores 3.5 TB if the rows spread evenly");
+        assert_eq!(has_estimate, target == Target::Postgres, "{runbook}");
+    }
+}

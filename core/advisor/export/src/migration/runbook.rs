@@ -21,6 +21,10 @@ const SWITCH_STEP: &str = "Compare the target's row counts with a new run of `pr
     After that, the new rows must be copied back. Keep the source read-only until a backup of the \
     target has been restored successfully.";
 
+const LARGE_TENANT: &str = "Before you choose the servers, check whether the report \
+    (`report.html`) names a large tenant. This migration copies all of that tenant to one shard, \
+    whose server must be large enough for it from the start.";
+
 /// A numbered section of a runbook.
 pub(crate) struct Step {
     title: &'static str,
@@ -141,7 +145,10 @@ fn design_step(plan: &Plan) -> String {
         let global_indexes = table.design.global_indexes.join(", ");
         [table.name.clone(), placement.into(), key.join(", "), global_indexes]
     });
-    markdown_table(["Table", "Placement", "Key", "Global indexes"], rows)
+    let table = markdown_table(["Table", "Placement", "Key", "Global indexes"], rows);
+    let has_fixed_shards =
+        plan.target != Target::CockroachDb && !partitions_every_table(plan.target);
+    if has_fixed_shards { format!("{table}\n\n{LARGE_TENANT}") } else { table }
 }
 
 fn repairs_step(plan: &Plan) -> String {

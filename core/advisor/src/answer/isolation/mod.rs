@@ -2,7 +2,8 @@
 //!
 //! `search` finds the designs with such a tenant. This module describes the best of them: how much
 //! the other tenants gain, whether the tenant fits on one server, and the procedure on the target.
-//! Neither the simulation nor the export isolates the tenant, and the text says so.
+//! Neither the simulation nor the export isolates the tenant, and the text says so. The migration
+//! thus puts the tenant on a hashed shard first, so the text also sizes the server of that shard.
 //!
 //! No value from the input may reach a report, so the procedure begins with a query that finds the
 //! tenant.
@@ -17,6 +18,7 @@ use crate::model::{IsolationAdvice, IsolationStep, TableDesign, Target};
 use crate::search::{LargeTenant, Measure, Relief};
 use crate::sizing::Load;
 use alloc::{format, string::String, vec, vec::Vec};
+use shardlab_capacity::format_bytes;
 
 /// The advice for the best design that has a large tenant; `None` if none has.
 pub(super) fn advice(advisor: &Advisor) -> Option<IsolationAdvice> {
@@ -26,14 +28,20 @@ pub(super) fn advice(advisor: &Advisor) -> Option<IsolationAdvice> {
         Some((candidate, evaluation.large_tenant.filter(|_| evaluation.obeys_pins)?))
     })?;
     let placed = &candidate.design.tables[tenant.table];
-    let sentences = [
+    let mut sentences = vec![
         gain(placed, tenant.relief, advisor.options.shards),
         fit(&advisor.load, &tenant, &placed.table),
+    ];
+    // CockroachDB splits the tenant's ranges as they fill, so no node has to hold all of them.
+    if advisor.options.target != Target::CockroachDb {
+        sentences.push(before_the_move(&advisor.load, &tenant, advisor.options.shards));
+    }
+    sentences.extend([
         "The throughput assumes the move and a large enough server, whereas the other figures and \
          the export describe the design before it."
             .into(),
         validation(advisor.options.target).into(),
-    ];
+    ]);
     let mut steps = vec![find_tenant(advisor.options.target, placed, tenant.relief.measure)];
     steps.extend(procedure(advisor.options.target, placed, advisor.options.shards));
     Some(IsolationAdvice {
@@ -76,16 +84,9 @@ fn fit(load: &Load, tenant: &LargeTenant, table: &str) -> String {
         percent(tenant.table_share)
     );
     if load.is_known()
-        && !load.needs_shards(multiple)
-        && let Some(plan) = load.plan(multiple)
+        && let Some(server) = server_for(load, multiple)
     {
-        let design = plan.sizing.design;
-        let server = match design.machine_size {
-            1 => "one ordinary server".into(),
-            size => format!("a server {} times as large as the others", decimal(size.into())),
-        };
-        let replicas = if design.follower_reads { " with read replicas" } else { "" };
-        return format!("{premise}, the tenant needs {server}{replicas} at the planning horizon.");
+        return format!("{premise}, the tenant needs {server} at the planning horizon.");
     }
     match missing_input(load).filter(|_| !load.needs_shards(multiple)) {
         Some(request) => format!(
@@ -97,6 +98,35 @@ fn fit(load: &Load, tenant: &LargeTenant, table: &str) -> String {
              Isolation then only protects the others, and the tenant itself needs a finer key."
         ),
     }
+}
+
+/// Describes the server that bears `multiple` times the load; `None` if even the largest does not.
+fn server_for(load: &Load, multiple: f64) -> Option<String> {
+    let design = load.plan(multiple).filter(|_| !load.needs_shards(multiple))?.sizing.design;
+    let server = match design.machine_size {
+        1 => "one ordinary server".into(),
+        size => format!("a server {} times as large as the others", decimal(size.into())),
+    };
+    Some(server + if design.follower_reads { " with read replicas" } else { "" })
+}
+
+/// Sizes the hashed shard that holds the tenant, and its part of the others, until the move.
+fn before_the_move(load: &Load, tenant: &LargeTenant, shards: usize) -> String {
+    let share = tenant.table_share + (1.0 - tenant.table_share) / shards as f64;
+    let size = load.complete_bytes().map(|bytes| format_bytes(bytes * share));
+    let need = match server_for(load, share) {
+        None => "Even the largest server cannot bear that, so do not migrate to this design".into(),
+        Some(server) if load.is_known() => {
+            format!("That shard needs {server} from the start, and more if the move is put off")
+        }
+        Some(_) => String::from("That shard needs a server that can bear this from the start"),
+    };
+    format!(
+        "Plan for the tenant before the migration, which copies it to one of the shared shards. \
+         That one then has about {} of the load{}. {need}.",
+        percent(share),
+        size.map(|size| format!(", or {size} today")).unwrap_or_default()
+    )
 }
 
 fn step(instruction: &str, command: impl Into<String>) -> IsolationStep {

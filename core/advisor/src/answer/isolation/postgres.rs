@@ -20,21 +20,30 @@ WHERE pronamespace = 'sharding'::regnamespace GROUP BY oid \gexec";
 
 /// `table` and `key` are quoted.
 pub(super) fn steps(table: &str, key: &str, shards: usize) -> Vec<IsolationStep> {
-    copy_steps(table, key).into_iter().chain(switch_steps(table, key, shards)).collect()
+    copy_steps(table, key, shards).into_iter().chain(switch_steps(table, key, shards)).collect()
 }
 
 /// The steps that run beside the application.
-fn copy_steps(table: &str, key: &str) -> [IsolationStep; 5] {
+fn copy_steps(table: &str, key: &str, shards: usize) -> [IsolationStep; 5] {
     [
         step(
-            "Finish the migration first, including its clean-up, since it knows only the hash \
-             partitions. Then ask the coordinator for the tenant's shard, called shard_K below.",
-            format!("SELECT tableoid::regclass FROM {table} WHERE {key} = TENANT LIMIT 1"),
+            "Before the migration, ask the source for the number K of the tenant's shard, called \
+             shard_K below. Give that shard the server described above from the start, because \
+             the migration copies the tenant to it. The key's type must not be an enum.",
+            format!(
+                "CREATE TEMP TABLE shardlab_probe (LIKE {table}) PARTITION BY HASH ({key});\n\
+                 SELECT k FROM (VALUES ({shards})) AS cluster (shards), \
+                 generate_series(0, shards - 1) AS k \
+                 WHERE satisfies_hash_partition('shardlab_probe'::regclass, shards, k, \
+                 (SELECT {key} FROM {table} WHERE {key} = TENANT LIMIT 1))"
+            ),
         ),
         step(
-            "On shard_K, run CREATE PUBLICATION tenant. Add each table of the group as shown, and \
-             each reference table without WHERE. A table without a primary key first needs \
-             REPLICA IDENTITY FULL. The filter refuses a key whose type is an enum or a domain.",
+            "Finish the migration, including its clean-up, since it knows only the hash \
+             partitions. Then run CREATE PUBLICATION tenant on shard_K. Add each table of the \
+             group as shown, and each reference table without WHERE. A table without a primary \
+             key first needs REPLICA IDENTITY FULL. The filter refuses a key whose type is an \
+             enum or a domain.",
             format!("ALTER PUBLICATION tenant ADD TABLE {table} WHERE ({key} = TENANT)"),
         ),
         step(

@@ -24,7 +24,7 @@ pub(super) struct Estimate {
     /// Each pass of the backfill counts its rows once.
     backfilled_rows: f64,
     total_bytes: f64,
-    /// The bytes that shard 0 stores, which also has the unsharded tables.
+    /// The bytes that shard 0 stores, which also has the unsharded tables, if there is no skew.
     fullest_shard_bytes: f64,
     pub tables_without_size: usize,
 }
@@ -73,7 +73,7 @@ impl Estimate {
             ],
             [
                 "copy".into(),
-                format!("each shard scans {total} and stores up to {stored}"),
+                format!("each shard scans {total} and stores {stored} if the rows spread evenly"),
                 format!("{scan_rate}/s scanned, {load_rate}/s stored"),
                 duration(copy),
             ],

@@ -35,6 +35,11 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     - Sharded tables have `REPLICA IDENTITY FULL`, so that a row whose key changes can move to its \
     new shard. Their updates and deletes write more WAL.";
 
+const SKEW: &str = "**The table assumes that the rows spread evenly.** If the report names a \
+    large tenant, that does not hold: its shard stores the whole tenant, and the copy lasts as \
+    long as that shard needs. Take the shard's size from the report, and divide it by the rate of \
+    storing.";
+
 const COPY: &str = "Each shard copies its rows from the source, and then follows its changes. The \
     step ends when all have caught up, and the foreign keys have been added.\n\n\
     **Watch the source's disk.** It keeps all WAL that a shard has not yet applied, including \
@@ -164,11 +169,14 @@ fn duration_step(plan: &Plan, shards: usize) -> String {
     };
     format!(
         "{ONLINE}\n\n{}\n\nThe rates are assumptions, so time the steps on a restored backup and \
-         scale the durations.{omission} It is also assumed that the shards are equally full, and \
-         that the source can serve all their scans at once. Catching up and validating the foreign \
-         keys come on top. Each shard applies changes in one process, so if it needs half of its \
-         time for new writes, catching up takes as long as the copy.",
-        markdown_table(["Step", "Work", "Assumed rate", "Duration"], estimate.rows().into_iter())
+         scale the durations.{omission} It is also assumed that the source can serve all the \
+         shards' scans at once. Catching up and validating the foreign keys come on top. \
+         Each shard applies changes in one process, so if it needs half of its time for new \
+         writes, catching up takes as long as the copy.\n\n{SKEW}",
+        markdown_table(
+            ["Step", "Work", "Assumed rate", "Duration without skew"],
+            estimate.rows().into_iter()
+        )
     )
 }
 
