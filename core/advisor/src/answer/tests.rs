@@ -2,7 +2,7 @@
 
 use super::flaws::{FlawKind, combine, flaws};
 use super::list;
-use crate::fixtures::{advise, input, pin_key, template};
+use crate::fixtures::{advise, assert_close, input, pin_key, template};
 use crate::model::Template;
 use crate::risks::KeyRisk;
 use alloc::{vec, vec::Vec};
@@ -167,4 +167,20 @@ fn a_category_and_a_flag_combine_as_independent_columns() {
     let status = KeyRisk { is_category: true, null_share: 0.5, ..KeyRisk::default() };
     let flag = KeyRisk { distinct: Some(2.0), null_share: 0.5, ..KeyRisk::default() };
     assert_eq!(combine(&status, &flag), KeyRisk { null_share: 0.25, ..status });
+}
+
+#[test]
+fn lists_of_different_lengths_are_one_statement_to_change() {
+    let templates = vec![
+        template("select * from orders where id in ($1)", 10),
+        template("select * from orders where id in ($1, $2)", 30),
+        template("select * from orders where id in ($1, $2, $3)", 20),
+        template("select * from orders where total = $1", 40),
+    ];
+    let queries =
+        advise(input(SHOP, templates), vec![pin_key("orders", "shop_id")]).report().queries;
+    let [by_id, by_total] = &queries[..] else { panic!("{queries:?}") };
+    assert!(by_id.sql.ends_with("($1, $2)"), "{by_id:?}");
+    assert_close(by_id.share, 0.6);
+    assert_close(by_total.share, 0.4);
 }
