@@ -229,6 +229,9 @@ pub struct Workload {
     /// order.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub has_keyed_pseudonyms: bool,
+    /// Whether most calls come from the proxy's recordings, which usually show a test suite.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub may_show_tests: bool,
     /// The time that the calls span; `None` if the input does not show it.
     pub seconds: Option<f64>,
 }

@@ -9,12 +9,13 @@
 //! important table in which the designs differ.
 //!
 //! Further questions arise where only a nullable reference keeps a table from its parent's shard,
-//! and where a table is copied although nothing indicates its size.
+//! where a table is copied although nothing indicates its size, and where the decision to copy a
+//! table depends on writes that may only load test data.
 
 use super::list;
 use crate::Advisor;
 use crate::model::{Design, Placement, Question, Table, TableDesign};
-use crate::search::{Grounds, Ranking, Rival, Size};
+use crate::search::{Grounds, Ranking, Rival, Size, is_migration_history};
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 
 /// Further questions would go unread. Their tables are still marked as guesses.
@@ -90,6 +91,8 @@ pub(super) fn questions(
             instead_of_blind_copy(&advisor.input.schema.tables[table], placed, &grounds[table])
         {
             questions.push(about_tie(placed, &rival, &grounds[table]));
+        } else if depends_on_doubtful_writes(advisor, design, placed, &grounds[table]) {
+            questions.push(about_writes(&advisor.input.schema.tables[table], placed.placement));
         }
     }
     questions.truncate(MAX_QUESTIONS);
@@ -103,6 +106,53 @@ fn instead_of_blind_copy(table: &Table, placed: &TableDesign, grounds: &Grounds)
         && !grounds.is_pinned;
     let key = table.primary_key().get(..1).filter(|_| is_blind)?;
     Some(Rival { placement: Placement::Sharded, key: key.into() })
+}
+
+/// Whether the true rate of writes decides if the table should be copied. That is not so for a
+/// table in the design's largest group, which belongs with the other tables there.
+fn depends_on_doubtful_writes(
+    advisor: &Advisor,
+    design: &Design,
+    placed: &TableDesign,
+    grounds: &Grounds,
+) -> bool {
+    let could_be_copied = || {
+        grounds.size == Size::Small
+            && advisor.options.target.abilities().copies_tables
+            && !is_migration_history(&placed.table)
+            && !is_in_largest_group(design, placed)
+    };
+    grounds.is_write_share_doubtful
+        && !grounds.is_pinned
+        && (placed.placement == Placement::Reference || could_be_copied())
+}
+
+/// Whether the table is sharded together with others, and no other group has more tables.
+fn is_in_largest_group(design: &Design, placed: &TableDesign) -> bool {
+    let mut sizes: BTreeMap<&str, usize> = BTreeMap::new();
+    for table in design.tables.iter().filter(|table| table.placement.has_key()) {
+        *sizes.entry(&table.group).or_default() += 1;
+    }
+    let own_size = sizes.get(placed.group.as_str()).copied().unwrap_or(0);
+    own_size > 1 && sizes.values().all(|&size| size <= own_size)
+}
+
+fn about_writes(table: &Table, placement: Placement) -> Question {
+    let keep = String::from("keep the design");
+    let pin_to =
+        |placement, key: &[String]| pin(&table.name, &Rival { placement, key: key.into() });
+    let (if_rare, if_often) = match (placement, table.primary_key().get(..1)) {
+        (Placement::Reference, Some(key)) => (keep, pin_to(Placement::Sharded, key)),
+        (Placement::Reference, None) => (keep, pin_to(Placement::Unsharded, &[])),
+        _ => (pin_to(Placement::Reference, &[]), keep),
+    };
+    Question {
+        question: format!("Is {} rarely written in production?", table.name),
+        consequence: format!(
+            "The writes in the input may only load test data. If it is rarely written, {if_rare}. \
+             If not, {if_often}. Statement counts from production would tell."
+        ),
+    }
 }
 
 /// The instruction to give a table the rival placement.

@@ -162,16 +162,26 @@ fn for_searched_key(
         None => key.clone(),
     };
     let share = (key_use.filters + key_use.joins) / key_use.searches;
+    if share == 0.0 && key_use.other_joins > 0.0 {
+        return guess(format!(
+            "Statements join the table by {columns}, but only to tables that are not sharded \
+             together with it. The choice rests on the schema."
+        ));
+    }
     if share == 0.0 {
         return guess(format!(
             "Statements search the table, but none by {columns}. The choice rests on the schema."
         ));
     }
     let (intro, share_text) = ("Of the calls that search the table,", percent(share));
-    if share <= MIN_KEYED_SHARE {
-        return guess(format!("{intro} only {share_text} filter or join by {columns}."));
+    let mut usage = format!("{share_text} filter or join by {columns}.");
+    if key_use.other_joins > 0.0 {
+        usage += " That leaves out joins to tables that are not sharded together with it.";
     }
-    let mut support = evidence(format!("{intro} {share_text} filter or join by {columns}."));
+    if share <= MIN_KEYED_SHARE {
+        return guess(format!("{intro} only {usage}"));
+    }
+    let mut support = evidence(format!("{intro} {usage}"));
     if coverage.has_too_few(key_use) {
         let calls = pluralize(libm::round(key_use.searches) as usize, "such call");
         support.doubt(&format!("However, the input has only {calls}."));
@@ -219,6 +229,9 @@ fn for_whole_table(
         None if !has_statements => "its writes are unknown".into(),
         None => "no statement uses it".into(),
         Some(0.0) => "no statement writes it".into(),
+        Some(share) if grounds.is_write_share_doubtful => {
+            format!("{} of its calls write it, perhaps only to load test data", percent(share))
+        }
         Some(share) => format!("{} of its calls write it", percent(share)),
     };
     let is_copied = placement == Placement::Reference;
@@ -257,6 +270,8 @@ fn doubt_about_whole_table(
     if grounds.size == Size::Large {
         let share = percent(grounds.data_share);
         Some(format!("It is too large to copy, so the first shard holds this {share} of the data."))
+    } else if grounds.is_write_share_doubtful {
+        Some("A recording or a handful of writes cannot show the rate in production.".into())
     } else if is_copied && grounds.write_share > Some(MAX_RARE_WRITE_SHARE) {
         Some("That is often for a copied table, since each write goes to every shard.".into())
     } else {

@@ -62,6 +62,8 @@ struct Merger {
     dated_logs: Vec<DatedLog>,
     /// The calls of the added recordings that show a rate.
     calls_in_periods: u64,
+    /// The calls of the added recordings that come from the proxy.
+    proxied_calls: u64,
 }
 
 /// Takes the recordings out of `files` and combines them.
@@ -195,6 +197,9 @@ impl Merger {
                 shows_rate,
             });
         }
+        if other.has_unrepresentative_rate {
+            self.proxied_calls += other.calls();
+        }
         self.merged.is_traced |= other.is_traced;
         self.merged.has_keyed_pseudonyms |= other.has_keyed_pseudonyms;
         self.append(other, |_| true);
@@ -258,6 +263,7 @@ impl Merger {
         let logged_seconds = self.logged_seconds();
         let seconds = (logged_seconds >= 1.0)
             .then(|| logged_seconds * self.merged.calls() as f64 / self.calls_in_periods as f64);
+        let may_show_tests = self.proxied_calls > self.merged.calls() / 2;
         // Transactions entered the sample as they ended, but are reported in the order they began.
         let mut transactions = self.merged.sample.into_items();
         transactions.sort_by_key(|transaction| transaction.position);
@@ -268,6 +274,7 @@ impl Merger {
             templates: self.merged.templates,
             is_traced: self.merged.is_traced && !sample.is_empty(),
             has_keyed_pseudonyms: self.merged.has_keyed_pseudonyms,
+            may_show_tests,
             sample,
             seconds,
         }

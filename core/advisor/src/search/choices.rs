@@ -40,6 +40,8 @@ pub(super) struct Choice {
     /// The part of the cost that does not depend on the choices of other tables.
     pub cost: TableCost,
     pub obeys_pins: bool,
+    /// Whether the table is copied, and its logged writes are taken for seeds and not charged.
+    pub is_static_copy: bool,
 }
 
 /// A possible global index.
@@ -69,6 +71,7 @@ pub(super) fn list(
         layout: TableLayout::Unsharded,
         cost: pricer.unsharded(table),
         obeys_pins: may_stay_whole && pins::admits(pin, Placement::Unsharded, &[]),
+        is_static_copy: false,
     }];
     let is_copyable =
         space.sizes[table].allows_copies() || pin.placement == Some(Placement::Reference);
@@ -80,6 +83,7 @@ pub(super) fn list(
             layout: TableLayout::Reference,
             cost: pricer.reference(table),
             obeys_pins: pins::admits(pin, Placement::Reference, &[]),
+            is_static_copy: pricer.is_presumed_static(table),
         });
     }
 
@@ -113,6 +117,7 @@ pub(super) fn list(
                 cost: pricer.sharded(table, key, indexes.len()),
                 indexes,
                 obeys_pins: is_key_allowed && are_indexes_allowed,
+                is_static_copy: false,
             });
         }
     }

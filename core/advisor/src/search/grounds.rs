@@ -14,6 +14,7 @@ use super::cost::{CostModel, State};
 use super::optional;
 use super::ranking::{Grounds, KeyUse, Rival};
 use super::space::Key;
+use super::writes::has_doubtful_write_share;
 use crate::access::{Access, Binding, ColumnId, Operation, Shape};
 use crate::model::{Evidence, Placement};
 use alloc::{string::String, vec, vec::Vec};
@@ -40,6 +41,7 @@ impl CostModel<'_> {
                 size: self.space.sizes[table],
                 importance: self.importance(table),
                 write_share: (usage.calls > 0.0).then(|| usage.writes / usage.calls),
+                is_write_share_doubtful: has_doubtful_write_share(profile, table),
                 data_share: self.space.data_shares[table],
                 key_use: key.and_then(|key| self.key_use(state, table, key)),
                 always_searched: self.always_searched(table),
@@ -84,6 +86,8 @@ impl CostModel<'_> {
                     key_use.filters += calls;
                 } else if columns.iter().all(is_joined) {
                     key_use.joins += calls;
+                } else if columns.iter().all(|id| joins_any_table(shape, access, id.column)) {
+                    key_use.other_joins += calls;
                 }
             }
         }
@@ -195,4 +199,11 @@ impl CostModel<'_> {
         let key = key.map(|key| self.space.keys[table][key].names.clone()).unwrap_or_default();
         Some(Rival { placement, key })
     }
+}
+
+/// Whether a statement equates a column of `access` with a column of another access.
+fn joins_any_table(shape: &Shape, access: &Access, column: usize) -> bool {
+    let Some(class) = access.class_of(column) else { return false };
+    let mut others = shape.accesses.iter().filter(|&other| !core::ptr::eq(other, access));
+    others.any(|other| other.column_in(class).is_some())
 }

@@ -6,7 +6,8 @@
 //! - `profile` summarizes the workload, and `pins` validates the user's constraints.
 //! - `domains` and `cooccurrence` find the columns that hold the same identifier, and `roles`
 //!   classifies the tables. `optional` finds the columns that may be NULL, and `size` the tables
-//!   that are too large to copy. They use the naming hints of `names`.
+//!   that are too large to copy. They use the naming hints of `names`. `writes` judges whether a
+//!   table is often written.
 //! - `space` gathers each table's keys from `candidate_keys` and `backfill`, and `choices` lists
 //!   its ways to be placed.
 //! - `cost` defines the objective. `statements`, `routing`, `repair` and `fanout` price the
@@ -74,6 +75,7 @@ mod table_cost;
 mod tests;
 mod transactions;
 mod weights;
+mod writes;
 
 use crate::access::Analysis;
 use crate::model::{Candidate, Input, Options};

@@ -56,6 +56,8 @@ pub(super) struct Usage {
     pub calls: f64,
     /// The part of `calls` that inserts, updates or deletes.
     pub writes: f64,
+    /// The part of `writes` that updates.
+    pub updates: f64,
     /// The part of `calls` that reads, updates or deletes, and so has to find rows.
     pub searches: f64,
     pub columns: Vec<ColumnUsage>,
@@ -146,6 +148,9 @@ impl<'a> Profile<'a> {
             usage.calls += calls_per_access;
             if access.operation != Operation::Read {
                 usage.writes += calls_per_access;
+            }
+            if access.operation == Operation::Update {
+                usage.updates += calls_per_access;
             }
             // An INSERT gives every column a value, but filters by none.
             if access.operation != Operation::Insert {

@@ -43,6 +43,8 @@ pub struct Grounds {
     pub importance: f64,
     /// The share of the table's calls that write it; `None` if no statement uses the table.
     pub write_share: Option<f64>,
+    /// Whether `write_share` is high, but comes from a handful of writes or from tests.
+    pub is_write_share_doubtful: bool,
     /// The table's share of the data.
     pub data_share: f64,
     /// How statements use the key; `None` if the table has no key, or no statement searches it.
@@ -70,6 +72,8 @@ pub struct KeyUse {
     pub filters: f64,
     /// The other searches that join by the key to a co-located table.
     pub joins: f64,
+    /// The searches that join by the key only to tables that are not co-located.
+    pub other_joins: f64,
 }
 
 /// A placement that a table could have instead of the chosen one.

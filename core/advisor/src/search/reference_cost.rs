@@ -11,11 +11,12 @@
 //! `size` rules out the tables that may be large, and `routing` prices the logged writes.
 //! `table_cost` defines scatters as a unit, and the parent module defines groups and reach.
 
-use super::roles::{MAX_LOOKUP_ROWS, Role, is_rarely_written, is_read_mostly};
+use super::roles::{MAX_LOOKUP_ROWS, Role};
 use super::size::Size;
 use super::space::{Group, Space};
 use super::table_cost::{Pricer, TableCost};
 use super::weights::ASSUMED_CALLS;
+use super::writes::{has_inconclusive_writes, is_only_seeded, is_rarely_written, is_read_mostly};
 
 /// The size at which copying a table to every shard costs as much as scattering its calls.
 const LARGE_REFERENCE_BYTES: f64 = 20e9;
@@ -82,11 +83,13 @@ impl Pricer<'_> {
 
     fn reference_charges(&self, table: usize) -> ReferenceCharges {
         let is_small = self.is_small_and_static(table);
+        let is_often_written =
+            !is_read_mostly(&self.space.profile, table) && !self.is_presumed_static(table);
         match self.space.roles[table] {
             Role::Lookup => ReferenceCharges::STATIC,
             Role::Catalog if !self.is_tenant_root(table) => ReferenceCharges::STATIC,
             // A table that is often written will soon be large, whatever its role.
-            _ if !is_read_mostly(&self.space.profile, table) => ReferenceCharges::OFTEN_WRITTEN,
+            _ if is_often_written => ReferenceCharges::OFTEN_WRITTEN,
             Role::Root | Role::Catalog if self.is_tenant_root(table) => {
                 ReferenceCharges::of_tenant_root(self.space.widest_reach(table))
             }
@@ -95,6 +98,17 @@ impl Pricer<'_> {
             Role::Dependent if is_small => ReferenceCharges::SMALL_DEPENDENT,
             Role::Dependent => ReferenceCharges::GROWING_WITH_PARENT,
         }
+    }
+
+    /// Whether the table's logged writes are taken for seeds, which do not count against copying
+    /// it. A table that is not known to be small must also be independent and never updated.
+    pub(super) fn is_presumed_static(&self, table: usize) -> bool {
+        let profile = &self.space.profile;
+        let is_seeded_list =
+            self.space.roles[table] != Role::Dependent && is_only_seeded(profile, table);
+        has_inconclusive_writes(profile, table)
+            && (self.is_small_and_static(table) || is_seeded_list)
+            && !self.is_tenant_root(table)
     }
 
     /// Whether the input shows that the table is small, that it is a minor part of the database,

@@ -15,6 +15,7 @@ use super::names;
 use super::optional::is_optional;
 use super::profile::{Profile, is_unique};
 use super::size::{has_label, has_small_key};
+use super::writes::{is_only_seeded, is_rarely_written, is_read_mostly};
 use crate::access::ColumnId;
 use crate::model::{Kind, Table};
 use alloc::{string::String, vec, vec::Vec};
@@ -22,12 +23,6 @@ use alloc::{string::String, vec, vec::Vec};
 pub(super) const MAX_LOOKUP_ROWS: u64 = 100_000;
 /// The longest chain of lookup tables, such as address, city and country.
 const MAX_LOOKUP_DEPTH: usize = 4;
-/// A list of statements without counts has an INSERT, UPDATE and DELETE even for a static table.
-const FEW_WRITES: f64 = 4.0;
-/// A table is read-mostly if its writes are at most this share of its own calls.
-const MAX_READ_MOSTLY_WRITE_SHARE: f64 = 0.02;
-/// A table is also read-mostly if its writes are below this share of the whole workload.
-const NEGLIGIBLE_WRITE_SHARE: f64 = 1e-4;
 /// An identifier in this many columns is taken for an entity, even if no table defines it.
 const MIN_COLUMNS_OF_IMPLICIT_ENTITY: usize = 3;
 /// A list of values has an ID, a label and at most a few more columns.
@@ -127,7 +122,7 @@ fn resembles_lookup(
     if names::is_lookup(&definition.name) {
         return is_rarely_written(profile, table);
     }
-    is_read_mostly(profile, table)
+    (is_read_mostly(profile, table) || is_only_seeded(profile, table))
         && (is_short_list(definition)
             || is_standalone_list(profile, domains, table)
             || only_groups_other_rows(profile, table)
@@ -195,17 +190,6 @@ fn is_standalone_list(profile: &Profile<'_>, domains: &Domains, table: usize) ->
     is_keyed_by_name
         && schema_has_relations
         && profile.column_ids(table).all(is_static_and_unshared)
-}
-
-pub(super) fn is_read_mostly(profile: &Profile<'_>, table: usize) -> bool {
-    let usage = &profile.usage[table];
-    usage.writes <= MAX_READ_MOSTLY_WRITE_SHARE * usage.calls
-        || profile.share(usage.writes) < NEGLIGIBLE_WRITE_SHARE
-}
-
-/// Whether the table is read-mostly, or has too few writes to tell.
-pub(super) fn is_rarely_written(profile: &Profile<'_>, table: usize) -> bool {
-    is_read_mostly(profile, table) || profile.usage[table].writes <= FEW_WRITES
 }
 
 /// Each table's share of the data. Unknown sizes are assumed from the roles.

@@ -22,6 +22,7 @@ use super::weights::{
     CONSTRAINT_CHECK, DISTRIBUTED_JOIN, INDEX_LOOKUP, INDEX_WRITE, REFUSAL, REPAIR_DISCOUNT,
     REPLICATED_WRITE,
 };
+use crate::access::Operation;
 use alloc::vec::Vec;
 use shardlab_routing::{
     Keys, Layout, Plan, Reach, Refusal, Router, SideEffectKind, Step, TableLayout,
@@ -210,6 +211,7 @@ impl<'a> Pricing<'a> {
 
     fn side_effect_cost(&self, kind: &SideEffectKind) -> f64 {
         match kind {
+            SideEffectKind::WriteCopies if self.writes_only_static_copies() => 0.0,
             SideEffectKind::WriteCopies => {
                 REPLICATED_WRITE * self.model.space.profile.scatter_cost()
             }
@@ -220,6 +222,12 @@ impl<'a> Pricing<'a> {
             // `hazards` charges the table for a key that changes.
             SideEffectKind::MoveRow => 0.0,
         }
+    }
+
+    fn writes_only_static_copies(&self) -> bool {
+        let accesses = self.statement.shape.accesses.iter();
+        let mut writes = accesses.filter(|access| access.operation != Operation::Read);
+        writes.all(|access| self.model.choice(self.state, access.table).is_static_copy)
     }
 
     /// Whether adding the shard key would make an access cheaper.

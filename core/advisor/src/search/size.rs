@@ -13,7 +13,8 @@
 
 use super::names;
 use super::profile::Profile;
-use super::roles::{Role, is_rarely_written};
+use super::roles::Role;
+use super::writes::has_many_writes;
 use crate::model::{Column, Kind, Table};
 use crate::sizing::total_bytes;
 use alloc::vec::Vec;
@@ -137,7 +138,7 @@ fn root_may_be_large(profile: &Profile<'_>, roles: &[Role], table: usize) -> boo
     has_documents
         || has_growing_parent
         || expects_many_rows(profile.tables, definition)
-        || !is_rarely_written(profile, table)
+        || has_many_writes(profile, table)
 }
 
 /// Whether a table's key allows billions of rows, and seems to have been chosen for that. Some

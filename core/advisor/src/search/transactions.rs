@@ -221,6 +221,7 @@ fn footprints(
                 None if choice.placement == Placement::Unsharded => FIRST_SHARD,
                 // A reference table is read on any shard, but written on all.
                 None if sampled.access.operation == Operation::Read => 0,
+                None if choice.is_static_copy => 0,
                 None => EVERY_SHARD,
             };
         }

@@ -9,6 +9,7 @@ mod pins;
 mod planted;
 mod safety;
 mod scale;
+mod seeds;
 mod targets;
 
 use shardlab_advisor::model::{Design, Input, Options, Placement, Template};
