@@ -14,10 +14,7 @@ use crate::access::RoutedDesign;
 use crate::model::{Design, QueryAdvice};
 use alloc::{collections::BTreeMap, vec::Vec};
 use core::cmp::Reverse;
-
-fn fingerprint(template: &str) -> usize {
-    template.find('$').unwrap_or(0) * 1000 + template.len() - template.rfind('$').unwrap_or(0)
-}
+use shardlab_routing::fingerprint;
 
 /// Advice for each statement that has a problem, with the most frequent statement first.
 pub(super) fn queries(advisor: &Advisor, design: &Design) -> Vec<QueryAdvice> {
