@@ -4,55 +4,20 @@
 //! figures, however often the sample has called a template. A template without a compared call is
 //! taken out of both sides. For example, let the report say 50 % scattered, and let one scattering
 //! template with 20 % of the calls be missing. The comparison then *covers* 80 % of the calls, and
-//! expects (50 − 20) / 80 = 37.5 % of those to scatter.
+//! expects (50 − 20) / 80 = 37.5 % of those to scatter. `transactions` compares the share of
+//! cross-shard transactions.
 //!
 //! Each tolerance allows only for what the report cannot know. Skew is not compared: the report
 //! gives its mean over all hash functions for the real data, which one sample under one hash
 //! function can neither confirm nor refute.
 
-use super::prediction::Place;
 use super::replay::Replay;
-use super::{Experiment, FigureCheck, Shards, StatementCheck, Unit};
+use super::{Experiment, FigureCheck, StatementCheck, Unit, transactions};
 use shardlab_routing::Route;
-use std::collections::{BTreeMap, BTreeSet};
 
 /// The share of the calls that may need more than their route because of their logged arguments.
 /// Nothing else can make the shares of the routes differ, since they involve no chance.
-const EXCEPTION_SHARE: f64 = 0.01;
-/// A random error is accepted up to this many standard deviations.
-const DEVIATIONS: f64 = 3.0;
-/// The report examines at least this many transactions, unless the replay has fewer too.
-const MIN_REPORT_SAMPLE: f64 = 500.0;
-
-/// The calls of one transaction that count in the figures.
-#[derive(Default)]
-pub(super) struct TransactionSample {
-    servers: Shards,
-    places: BTreeSet<Place>,
-    /// Whether a call goes to every shard, whatever its keys.
-    uses_every_shard: bool,
-    /// Whether the shards of some other calls are not known.
-    pub(super) has_unknown_calls: bool,
-}
-
-impl TransactionSample {
-    pub(super) fn add(&mut self, route: Route, servers: Shards, places: BTreeSet<Place>) {
-        self.uses_every_shard |= matches!(route, Route::Scatter | Route::EveryCopy);
-        self.servers.extend(servers);
-        self.places.extend(places);
-    }
-
-    /// `None` if only the unknown calls could tell.
-    fn spans_shards(&self) -> Option<bool> {
-        let spans_shards = self.servers.len() > 1;
-        (spans_shards || !self.has_unknown_calls).then_some(spans_shards)
-    }
-
-    /// Whether the hash function decides if the transaction spans shards.
-    fn depends_on_hash(&self) -> bool {
-        !self.uses_every_shard && self.places.len() > 1
-    }
-}
+pub(super) const EXCEPTION_SHARE: f64 = 0.01;
 
 /// One template's part in a figure.
 struct Contribution {
@@ -85,8 +50,9 @@ pub(super) fn compare(experiment: &Experiment<'_>, replay: &Replay) -> Vec<Figur
     }
     let shards = experiment.advisor.options.shards as f64;
     figures.extend(metrics.shards_per_call.and_then(|mean| shards_per_call(mean, shards, checks)));
-    let share = metrics.cross_shard_share;
-    figures.extend(share.and_then(|share| cross_shard_share(share, experiment, replay)));
+    if let Some(share) = metrics.cross_shard_share {
+        figures.extend(transactions::compare(share, experiment, &replay.transactions));
+    }
     figures
 }
 
@@ -150,58 +116,4 @@ fn weighted_figure(
         observed: observed / coverage,
         tolerance: tolerance / coverage,
     })
-}
-
-/// The report has no figure for a single transaction, so those that are not covered cannot be taken
-/// out of its share. They widen the tolerance instead, as do sampling and the luck of the hash.
-fn cross_shard_share(
-    reported: f64,
-    experiment: &Experiment<'_>,
-    replay: &Replay,
-) -> Option<FigureCheck> {
-    let transactions = &replay.transactions;
-    let known: Vec<bool> =
-        transactions.iter().filter_map(TransactionSample::spans_shards).collect();
-    if known.is_empty() {
-        return None;
-    }
-    let coverage = known.len() as f64 / transactions.len() as f64;
-    let observed = known.iter().filter(|spans| **spans).count() as f64 / known.len() as f64;
-    let logged = experiment.advisor.input.workload.sample.len() as f64;
-    let tolerance = EXCEPTION_SHARE
-        + (1.0 - coverage)
-        + sampling_error(reported, transactions.len() as f64, logged)
-        + hashing_error(transactions, experiment.abilities.colocates_tables);
-    Some(FigureCheck {
-        name: "Cross-shard transactions",
-        unit: Unit::Share,
-        reported,
-        coverage,
-        expected: reported,
-        observed,
-        tolerance: tolerance.min(1.0),
-    })
-}
-
-/// The report and the replay each draw a sample from the `logged` transactions, without
-/// replacement. The variances of their two shares add up, and vanish if both have taken every
-/// transaction.
-fn sampling_error(share: f64, replayed: f64, logged: f64) -> f64 {
-    let sampled = replayed.min(MIN_REPORT_SAMPLE);
-    let variance = 2.0 * share * (1.0 - share) * (1.0 / sampled - 1.0 / logged);
-    DEVIATIONS * variance.max(0.0).sqrt()
-}
-
-/// The report expects two keys to share a shard with some probability, but the real hash either
-/// joins them or not. Transactions with the same places are therefore one trial, whose standard
-/// deviation is at most a half. Without co-location, whole ranges of keys are placed at random, so
-/// all transactions are taken for one trial.
-fn hashing_error(transactions: &[TransactionSample], colocates_tables: bool) -> f64 {
-    let mut trials: BTreeMap<Option<&BTreeSet<Place>>, f64> = BTreeMap::new();
-    for transaction in transactions.iter().filter(|transaction| transaction.depends_on_hash()) {
-        let trial = colocates_tables.then_some(&transaction.places);
-        *trials.entry(trial).or_default() += 1.0 / transactions.len() as f64;
-    }
-    let deviation = trials.values().map(|share| share * share).sum::<f64>().sqrt() / 2.0;
-    (DEVIATIONS * deviation).min(trials.values().sum())
 }

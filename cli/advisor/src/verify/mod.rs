@@ -13,8 +13,8 @@
 //! Invariant: only the routing analysis decides how a statement is routed. The simulated cluster
 //! supplies rows and the target's hash function, and its planner has no part in a prediction.
 //!
-//! `postgres` and `mongodb` drive the two targets, `replay` judges their calls, and `figures` sums
-//! them up. `outcome` holds the result and `text` prints it. With `--migrate`,
+//! `postgres` and `mongodb` drive the two targets, `replay` judges their calls, and `figures` and
+//! `transactions` sum them up. `outcome` holds the result and `text` prints it. With `--migrate`,
 //! `postgres::migration` rehearses the exported migration instead.
 
 mod call;
@@ -26,11 +26,13 @@ mod postgres;
 mod prediction;
 mod replay;
 mod text;
+mod transactions;
 
 pub use self::postgres::migration::{MigrationReport, Phase, StepRun, WriteCounts};
 pub use mongodb::to_bson;
 pub use outcome::{
-    Calls, Exception, FigureCheck, KeyUpdate, StatementCheck, TableCheck, Unit, Verification,
+    Calls, Exception, FigureCheck, KeyUpdate, Omission, StatementCheck, TableCheck,
+    TransactionCounts, Unit, Verification,
 };
 
 use crate::Result;
@@ -211,7 +213,9 @@ impl<'a> Experiment<'a> {
         };
         let TargetRun { engine, tables, replay, mut notes } = run(&self, &source)?;
         notes.extend(self.notes());
+        let is_traced = self.advisor.input.workload.is_traced;
         let mut verification = Verification {
+            transactions: is_traced.then(|| transactions::count(&replay.transactions)),
             engine,
             tables,
             figures: figures::compare(&self, &replay),

@@ -4,7 +4,8 @@
 
 use serde::Serialize;
 use shardlab_advisor::model::{Route, TableDesign};
-use std::collections::BTreeMap;
+use shardlab_advisor::simulate::Change;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The share of the understood calls that a run must cover in order to pass.
 const MIN_COVERAGE: f64 = 0.5;
@@ -23,6 +24,8 @@ pub struct Verification {
     /// By template, including those that the sample lacks.
     pub statements: Vec<StatementCheck>,
     pub figures: Vec<FigureCheck>,
+    /// `None` if the input does not show transactions.
+    pub transactions: Option<TransactionCounts>,
     /// The share of the understood calls whose templates have a compared call.
     pub coverage: f64,
     pub notes: Vec<String>,
@@ -75,6 +78,26 @@ pub struct StatementCheck {
     pub exceptions: BTreeMap<Exception, u64>,
     /// The calls that were not sent, or that failed for a reason other than sharding.
     pub not_compared: Calls,
+    /// The changes with which the calls were run. The observations are those of the changed calls.
+    pub changes: BTreeSet<Change>,
+}
+
+/// The replayed transactions, by whether they count in the share of cross-shard transactions.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct TransactionCounts {
+    pub compared: u64,
+    /// By the reason for the first call whose shards were not observed.
+    pub left_out: BTreeMap<Omission, u64>,
+}
+
+/// A reason for which the replay does not show the shards that a transaction would use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Omission {
+    Refused,
+    AddedKey,
+    DependsOnRows,
+    CallNotCompared,
 }
 
 /// A number of calls, with a reason for the first. The reason omits the arguments, because they
@@ -109,7 +132,7 @@ pub struct FigureCheck {
     pub reported: f64,
     /// The share of the understood calls, or of the sampled transactions, that was compared.
     pub coverage: f64,
-    /// The report's figure for the compared part.
+    /// The figure that the report's analysis gives to the compared part.
     pub expected: f64,
     pub observed: f64,
     /// The greatest accepted difference between `expected` and `observed`.
@@ -160,7 +183,35 @@ impl Exception {
     }
 }
 
+impl TransactionCounts {
+    #[must_use]
+    pub fn total(&self) -> u64 {
+        self.compared + self.left_out.values().sum::<u64>()
+    }
+}
+
+impl Omission {
+    /// The reason as a clause about one transaction.
+    #[must_use]
+    pub fn description(self) -> &'static str {
+        match self {
+            Self::Refused => "a statement was refused",
+            Self::AddedKey => {
+                "an INSERT ran with an added key, which need not match the keys of the other calls"
+            }
+            Self::DependsOnRows => "the shards of a call depend on the generated rows",
+            Self::CallNotCompared => "a call had an exception or was not compared",
+        }
+    }
+}
+
 impl StatementCheck {
+    /// Whether the application must change the statement as the replay did.
+    #[must_use]
+    pub fn needs_change(&self) -> bool {
+        self.changes.iter().any(|change| change.is_required())
+    }
+
     /// The number of calls that count in the figures.
     #[must_use]
     pub fn compared(&self) -> u64 {

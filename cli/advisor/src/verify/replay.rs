@@ -11,9 +11,9 @@
 
 use super::call::PlannedCall;
 use super::comparison::{Comparison, Observation, Verdict};
-use super::figures::TransactionSample;
 use super::prediction::{Place, predict};
-use super::{Exception, Experiment, Shards, StatementCheck, progress};
+use super::transactions::{PlannedTemplate, TransactionSample, plan_templates};
+use super::{Exception, Experiment, Omission, Shards, StatementCheck, progress};
 use crate::Result;
 use shardlab_advisor::simulate::Statement;
 use shardlab_routing::Route;
@@ -51,6 +51,7 @@ struct Outcome {
 struct Replayer<'a> {
     experiment: &'a Experiment<'a>,
     table_names: Vec<&'a str>,
+    templates: Vec<Option<PlannedTemplate<'a>>>,
     /// An empty database, which evaluates arguments.
     calculator: Cluster,
     statements: Vec<StatementCheck>,
@@ -65,24 +66,13 @@ pub(super) fn replay(
     let mut replayer = Replayer {
         experiment,
         table_names: experiment.design.tables.iter().map(|table| table.table.as_str()).collect(),
+        templates: plan_templates(experiment, &experiment.router()),
         calculator: Cluster::new(Settings::default()),
         statements: reported_statements(experiment),
     };
     let mut transactions = Vec::new();
     for calls in &experiment.dataset.transactions {
-        let mut transaction = TransactionSample::default();
-        for statement in calls {
-            let outcome = replayer.replay_call(statement, &mut run)?;
-            // An added key is a guess, which need not agree with the keys of the other calls.
-            let is_faithful = !statement.has_added_keys || calls.len() == 1;
-            match outcome.filter(|_| is_faithful) {
-                Some(Outcome { observed_route, servers: Some(servers), places, .. }) => {
-                    transaction.add(observed_route, servers, places);
-                }
-                _ => transaction.has_unknown_calls = true,
-            }
-        }
-        transactions.push(transaction);
+        transactions.extend(replayer.replay_transaction(calls, &mut run)?);
     }
     Ok(Replay { statements: replayer.statements, transactions })
 }
@@ -105,6 +95,43 @@ fn reported_statements(experiment: &Experiment<'_>) -> Vec<StatementCheck> {
 }
 
 impl Replayer<'_> {
+    /// Runs and records the calls of one transaction. As in the report, a transaction that uses no
+    /// table does not count, and yields `None`.
+    fn replay_transaction(
+        &mut self,
+        calls: &[Statement],
+        run: &mut impl FnMut(&PlannedCall<'_>) -> Result<Response>,
+    ) -> Result<Option<TransactionSample>> {
+        let router = self.experiment.router();
+        let (mut transaction, mut uses_tables) = (TransactionSample::default(), false);
+        for statement in calls {
+            let outcome = self.replay_call(statement, run)?;
+            // The report ignores a call that is not understood, and no shard sees one without tables.
+            let template = self.templates[statement.template].as_ref();
+            let Some(PlannedTemplate { shape, plan }) = template else { continue };
+            if shape.accesses.is_empty() {
+                continue;
+            }
+            uses_tables = true;
+            // An added key is a guess, which need not agree with the keys of the other calls.
+            let is_faithful = !statement.has_added_keys || calls.len() == 1;
+            let omission = match outcome {
+                None => Omission::CallNotCompared,
+                Some(Outcome { observed_route: Route::Refused, .. }) => Omission::Refused,
+                Some(Outcome { servers: None, .. }) => Omission::DependsOnRows,
+                Some(_) if !is_faithful => Omission::AddedKey,
+                Some(Outcome { servers: Some(servers), places, .. }) => {
+                    transaction.analysis.add(&router, shape, plan, &statement.arguments);
+                    transaction.servers.extend(servers);
+                    transaction.places.extend(places);
+                    continue;
+                }
+            };
+            transaction.unobserved.get_or_insert(omission);
+        }
+        Ok(uses_tables.then_some(transaction))
+    }
+
     /// Runs and records one call. Returns its outcome if it counts in the figures.
     fn replay_call(
         &mut self,
@@ -112,14 +139,14 @@ impl Replayer<'_> {
         run: &mut impl FnMut(&PlannedCall<'_>) -> Result<Response>,
     ) -> Result<Option<Outcome>> {
         let (router, template) = (self.experiment.router(), statement.template);
-        let shape = &self.experiment.advisor.analysis.shapes[template];
+        self.statements[template].changes.extend(&statement.changes);
         let call = PlannedCall::new(&router, statement, &mut self.calculator);
-        let (Ok(shape), Ok(call)) = (shape, call) else {
+        let (Some(planned), Ok(call)) = (&self.templates[template], call) else {
             self.statements[template].not_compared.record("it is not understood".into());
             return Ok(None);
         };
         // The report describes the template as the user wrote it, without any added keys.
-        let route = router.plan(shape).route();
+        let route = planned.plan.route();
         let outcome = match run(&call)? {
             Response::Ran(observation) => self.compare(route, &call, observation),
             Response::Refused(_) if route == Route::Refused => refusal(Verdict::Confirmed),

@@ -4,9 +4,11 @@
 use super::{Calls, FigureCheck, KeyUpdate, StatementCheck, TableCheck, Unit, Verification};
 use shardlab_advisor::export::{quote, report::percent};
 use shardlab_advisor::model::Route;
+use shardlab_advisor::simulate::Change;
 use shardlab_base::number::pluralize;
 use std::fmt::{Display, Formatter, Result};
 
+const CHANGES_TITLE: &str = "Changed before running";
 const SQL_WIDTH: usize = 76;
 /// A longer cell overflows its column. Padding every row to match it would multiply the output, and
 /// `format!` panics on a width above 65,535.
@@ -22,12 +24,14 @@ impl Display for Verification {
         let compared = self.statements.iter().filter(|check| check.compared() > 0);
         write_table(out, header, compared.map(statement_row))?;
         self.write_list(out, "Differences", |check| reason(&check.different))?;
+        self.write_list(out, CHANGES_TITLE, changes)?;
         self.write_list(out, "Exceptions", exceptions)?;
         self.write_list(out, "Not compared", not_compared)?;
         writeln!(out, "\nFigures")?;
         let header =
             ["", "figure", "report", "coverage", "expected there", "observed", "tolerance"];
         write_table(out, header, self.figures.iter().map(figure_row))?;
+        self.write_omissions(out)?;
         writeln!(out)?;
         for note in &self.notes {
             writeln!(out, "{}", single_line(note))?;
@@ -55,6 +59,17 @@ impl Verification {
         Ok(())
     }
 
+    fn write_omissions(&self, out: &mut Formatter<'_>) -> Result {
+        let Some(counts) = self.transactions.as_ref().filter(|counts| !counts.left_out.is_empty())
+        else {
+            return Ok(());
+        };
+        writeln!(out, "\nLeft out of the cross-shard transactions")?;
+        counts.left_out.iter().try_for_each(|(omission, count)| {
+            writeln!(out, "  {count} of {}: {}", counts.total(), omission.description())
+        })
+    }
+
     fn write_summary(&self, out: &mut Formatter<'_>) -> Result {
         writeln!(
             out,
@@ -69,14 +84,45 @@ impl Verification {
         if !self.passed {
             return write!(out, "FAILED: {}.", self.failures.join("; "));
         }
-        let is_undecided = self.figures.iter().any(FigureCheck::is_undecided);
-        let figures =
-            if is_undecided { "the figures that could be decided" } else { "the figures" };
-        write!(out, "Passed: the rows per shard, the routes and {figures} are as reported.")?;
-        if self.statements.iter().any(|check| check.observed_routes.contains_key(&Route::Refused)) {
-            write!(out, " Change the refused statements before migrating.")?;
+        write!(out, "Passed: nothing that was compared contradicts the report.")?;
+        let mut sentences = self.limits().into_iter().chain(self.advice());
+        sentences.try_for_each(|sentence| write!(out, "\n{sentence}"))
+    }
+
+    /// Sentences on the figures that a passed run has not confirmed, or has confirmed only in part.
+    fn limits(&self) -> Vec<String> {
+        let undecided = self.figures.iter().filter(|figure| figure.is_undecided());
+        let mut limits: Vec<_> = undecided
+            .map(|figure| format!("The figure \"{}\" is undecided, not confirmed.", figure.name))
+            .collect();
+        if let Some(counts) = &self.transactions
+            && !counts.left_out.is_empty()
+        {
+            limits.push(format!(
+                "Only {} of {} could be compared, so the report's share of cross-shard \
+                 transactions is not confirmed as a whole.",
+                counts.compared,
+                pluralize(counts.total(), "transaction")
+            ));
         }
-        Ok(())
+        limits
+    }
+
+    /// Sentences on the statements that would not work on the target as they are written.
+    fn advice(&self) -> Vec<String> {
+        let mut advice = Vec::new();
+        if self.statements.iter().any(|check| check.observed_routes.contains_key(&Route::Refused)) {
+            advice.push("Change the refused statements before migrating.".into());
+        }
+        let changed = self.total(|check| check.needs_change().into());
+        if changed > 0 {
+            advice.push(format!(
+                "{} ran only in a changed form. Before the switch, make the required changes under \
+                 \"{CHANGES_TITLE}\" in the application.",
+                pluralize(changed, "statement")
+            ));
+        }
+        advice
     }
 }
 
@@ -108,8 +154,9 @@ fn statement_row(check: &StatementCheck) -> [String; 5] {
     let is_refused = check.reported_route == Some(Route::Refused);
     let observed_routes: Vec<_> =
         check.observed_routes.keys().map(|route| route.keyword()).collect();
+    let agrees = check.different.calls == 0;
     [
-        mark(check.different.calls == 0),
+        if agrees && check.needs_change() { "if changed".into() } else { mark(agrees) },
         check.compared().to_string(),
         with_shards(reported_route.into(), (!is_refused).then_some(check.reported_shards)),
         with_shards(observed_routes.join(", "), check.mean_observed_shards()),
@@ -136,6 +183,24 @@ fn figure_row(figure: &FigureCheck) -> [String; 7] {
 fn reason(Calls { calls, first_reason }: &Calls) -> Option<String> {
     let subject = if *calls == 1 { "call" } else { "calls, the first" };
     Some(format!("{calls} {subject}: {}", first_reason.as_ref()?))
+}
+
+fn changes(check: &StatementCheck) -> Option<String> {
+    let describe = |change: &Change| {
+        let need = if change.is_required() { "required" } else { "for this run only" };
+        let description = match change {
+            Change::MissingKey => {
+                "the shard key was added, without which the row is refused or stored under a NULL key"
+            }
+            Change::ConflictTarget => "the shard key was added to the conflict target",
+            Change::DefaultKey => "the shard key got a known value in place of its default",
+            Change::IgnoredConflict => "ON CONFLICT DO NOTHING was added, as the row may exist",
+            Change::DistinctRecursion => "UNION replaced UNION ALL, as the rows may form a cycle",
+        };
+        format!("{need}: {description}")
+    };
+    let remarks: Vec<_> = check.changes.iter().map(describe).collect();
+    (!remarks.is_empty()).then(|| remarks.join("; "))
 }
 
 fn exceptions(check: &StatementCheck) -> Option<String> {

@@ -9,6 +9,18 @@
 //! with probability 1/16. They therefore touch 4 × 7/16 = 1.75 shards on average, and share a
 //! shard with probability 4 × 1/16 = 1/4.
 
+use shardlab_routing::Transaction;
+
+/// The probability that a transaction spans shards, if each of its places is hashed at random.
+#[must_use]
+pub fn cross_shard_probability(transaction: &Transaction, shards: f64) -> f64 {
+    match transaction.place_count() {
+        Some(0 | 1) => 0.0,
+        Some(places) => 1.0 - Fanout::of(places, shards).single_shard_probability(shards),
+        None => 1.0,
+    }
+}
+
 /// The spread of a set of hashed values, as two probabilities for one particular shard.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) struct Fanout {

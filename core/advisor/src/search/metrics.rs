@@ -11,7 +11,7 @@
 
 use super::cost::CostModel;
 use super::distribution::hash_imbalance;
-use super::fanout::Fanout;
+use super::fanout::cross_shard_probability;
 use super::ranking::{Measure, PricedPlan, Relief};
 use super::routing::StateLayout;
 use super::space::{GroupValue, Key};
@@ -174,12 +174,9 @@ impl CostModel<'_> {
                 transaction.add(&router, shape, &router.plan(shape), &call.arguments);
                 uses_tables |= !shape.accesses.is_empty();
             }
-            let fanout = transaction
-                .place_count()
-                .map_or(Fanout::ALL, |places| Fanout::of(places, profile.shards()));
             mean.add(
                 f64::from(uses_tables),
-                1.0 - fanout.single_shard_probability(profile.shards()),
+                cross_shard_probability(&transaction, profile.shards()),
             );
         }
         mean.get()

@@ -81,6 +81,7 @@ use crate::sizing::Outlook;
 use alloc::string::String;
 use cost::CostModel;
 use describe::{Description, Namer};
+pub use fanout::cross_shard_probability;
 pub(crate) use names::is_migration_history;
 use profile::Profile;
 pub use ranking::{

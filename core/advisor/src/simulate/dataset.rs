@@ -7,12 +7,12 @@
 //! For example, if `items` is backfilled with `customer_id` from `orders`, an item of order 5 gets
 //! that order's `customer_id` as a new last column.
 
-use super::rewrite::Rewrite;
+use super::rewrite::{Change, Rewrite};
 use super::sample::{Sample, SampledCall};
 use crate::export::{Backfill, backfills, migrated_schema};
 use crate::input::instantiate;
 use crate::model::{Cell, Design, Schema};
-use alloc::{format, string::String, vec::Vec};
+use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 use shardlab_lab_sql::parts::shape::literal;
 use shardlab_sql::Value;
 use shardlab_sql_datagen::population::{State, project};
@@ -36,6 +36,8 @@ pub struct Statement {
     pub arguments: Vec<String>,
     /// Whether the design has added key values, which the user's statement does not have.
     pub has_added_keys: bool,
+    /// The ways in which `adapted_template` differs from the user's template.
+    pub changes: BTreeSet<Change>,
 }
 
 impl Dataset {
@@ -125,10 +127,17 @@ impl Migrated<'_> {
             arguments.push(literal(&value.unwrap_or(Value::Null)));
             format!("${}", arguments.len())
         };
-        let mut rewrite =
-            Rewrite { scope, design: self.design, ignores_conflicts: *may_conflict, key };
+        let mut rewrite = Rewrite {
+            scope,
+            design: self.design,
+            ignores_conflicts: *may_conflict,
+            key,
+            changes: BTreeSet::new(),
+        };
         let adapted_template = rewrite.apply(template, scope.sql(template).into());
+        let changes = rewrite.changes;
         Statement {
+            changes,
             template,
             sql: instantiate(&adapted_template, &arguments),
             adapted_template,

@@ -42,6 +42,7 @@ mod used_names;
 
 pub use dataset::{Dataset, Statement};
 pub use failure::describe_failure;
+pub use rewrite::Change;
 pub use scenario::scenario;
 
 use crate::Advisor;

@@ -17,11 +17,41 @@ use super::definitions::{identifiers, required_in_unique};
 use super::editor::Editor;
 use super::scope::Scope;
 use crate::access::Operation;
-use crate::model::Design;
-use alloc::collections::BTreeMap;
+use crate::model::{Column, Design};
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
 use shardlab_sql::parse::find_identifier;
+
+/// A way in which a replayed statement differs from the user's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Change {
+    /// An INSERT gained a shard key that nothing else would fill, such as a backfilled one.
+    MissingKey,
+    /// A conflict target gained the shard key.
+    ConflictTarget,
+    /// An INSERT gained a value for a shard key that has a default or a sequence.
+    DefaultKey,
+    /// An INSERT gained `ON CONFLICT DO NOTHING`.
+    IgnoredConflict,
+    /// A recursive query has UNION in place of UNION ALL.
+    DistinctRecursion,
+}
+
+impl Change {
+    /// Whether the application must make the change too. The others only serve the replay.
+    #[must_use]
+    pub fn is_required(self) -> bool {
+        matches!(self, Self::MissingKey | Self::ConflictTarget)
+    }
+
+    /// The change that adds a value for a key column, which is `None` if the user's table lacks it.
+    fn adding(column: Option<&Column>) -> Self {
+        let has_default = column.is_some_and(|column| column.is_serial || column.default.is_some());
+        if has_default { Self::DefaultKey } else { Self::MissingKey }
+    }
+}
 
 /// Whether an INSERT has an ON CONFLICT clause.
 pub(super) fn is_upsert(sql: &str) -> bool {
@@ -32,11 +62,12 @@ pub(super) fn is_upsert(sql: &str) -> bool {
 /// Replaces UNION ALL with UNION before the recursive term of each CTE, so that the recursion ends
 /// when a cycle repeats a row. This does not help if the rows differ on each lap, as they do with a
 /// `depth + 1` column.
-fn stop_at_cycles(editor: &mut Editor<'_>) {
+fn stop_at_cycles(editor: &mut Editor<'_>, changes: &mut BTreeSet<Change>) {
     for start in 0..editor.tokens.len() {
         for union_token in editor.recursive_unions(start) {
             if editor.is(union_token + 1, "all") {
                 editor.replace(union_token + 1, String::new());
+                changes.insert(Change::DistinctRecursion);
             }
         }
     }
@@ -51,6 +82,8 @@ pub(super) struct Rewrite<'r> {
     /// Given a table, the number of a row in the statement and a key column, returns SQL for the
     /// column's value.
     pub(super) key: &'r mut dyn FnMut(usize, usize, &str) -> String,
+    /// The changes that `apply` has made so far.
+    pub(super) changes: BTreeSet<Change>,
 }
 
 impl Rewrite<'_> {
@@ -63,7 +96,7 @@ impl Rewrite<'_> {
             return sql;
         }
         let mut editor = Editor::new(&sql);
-        stop_at_cycles(&mut editor);
+        stop_at_cycles(&mut editor, &mut self.changes);
         // With data-modifying CTEs, one statement can hold several INSERTs. The rows of one table
         // are numbered across all of them, so that each row gets a key of its own.
         let mut rows_by_table: BTreeMap<usize, usize> = BTreeMap::new();
@@ -108,6 +141,11 @@ impl Rewrite<'_> {
         if missing.is_empty() {
             return;
         }
+        let row_starts = editor.row_starts(start);
+        if is_default_values || !row_starts.is_empty() {
+            let table = self.scope.table(table);
+            self.changes.extend(missing.iter().map(|name| Change::adding(table.column(name))));
+        }
         let mut key_values = |row: usize| {
             comma_separated(missing.iter().map(|name| (self.key)(table, earlier_rows + row, name)))
         };
@@ -117,7 +155,6 @@ impl Rewrite<'_> {
             editor.replace(start, format!("({})", identifiers(missing)));
             return;
         }
-        let row_starts = editor.row_starts(start);
         let Some(&first_row) = row_starts.first() else { return };
 
         // The new values go first in each row. `GROUP BY 1` must therefore become `GROUP BY 2`, and
@@ -147,7 +184,7 @@ impl Rewrite<'_> {
     }
 
     /// Adds the shard key to a conflict target, or adds a conflict clause if one is wanted.
-    fn adjust_conflict_clause(&self, editor: &mut Editor<'_>, table: usize, start: usize) {
+    fn adjust_conflict_clause(&mut self, editor: &mut Editor<'_>, table: usize, start: usize) {
         let clause = editor.level(start).find(|token| editor.starts_conflict_clause(*token));
         match clause {
             // ON CONFLICT is followed by a list of columns, which must match a unique index.
@@ -157,6 +194,7 @@ impl Rewrite<'_> {
                 for column in required_in_unique(&self.design.tables[table], target) {
                     if !editor.lists(parenthesis, column) {
                         editor.append(parenthesis, identifiers([column]) + ", ");
+                        self.changes.insert(Change::ConflictTarget);
                     }
                 }
             }
@@ -165,6 +203,7 @@ impl Rewrite<'_> {
                     |token: &usize| !editor.is(*token, "returning") && !editor.is(*token, ";");
                 if let Some(last) = editor.level(start).take_while(is_body).last() {
                     editor.append(last, " on conflict do nothing ".into());
+                    self.changes.insert(Change::IgnoredConflict);
                 }
             }
             // A clause without a column list needs no change, and a missing one is not wanted.

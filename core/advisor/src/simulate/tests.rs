@@ -65,7 +65,14 @@ fn rewritten(sql: &str) -> String {
     let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
     let design = &advisor.ranking.candidates[0].design;
     let key = &mut |_table: usize, row: usize, _column: &str| (7 + row).to_string();
-    Rewrite { scope: &scope, design, ignores_conflicts: false, key }.apply(0, sql.into())
+    Rewrite {
+        scope: &scope,
+        design,
+        ignores_conflicts: false,
+        key,
+        changes: alloc::collections::BTreeSet::new(),
+    }
+    .apply(0, sql.into())
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod attacks;
 mod cases;
+mod guarantees;
 mod hostile;
 mod migration;
 mod mysql;
@@ -65,7 +66,9 @@ fn suggested_foreign_keys_are_exported_without_actions_that_move_a_row() {
     likes.foreign_keys[1].actions = "ON DELETE SET NULL".into();
     for target in [Target::Postgres, Target::Citus, Target::Vitess] {
         let sql = case.file(target, "widened-foreign-keys.sql").replace(['"', '`'], "");
-        assert!(sql.contains("(fan, post)\n    REFERENCES posts (author, id);"), "{sql}");
+        let action = if target == Target::Postgres { " ON DELETE SET NULL (post)" } else { "" };
+        let expected = format!("(fan, post)\n    REFERENCES posts (author, id){action};");
+        assert!(sql.contains(&expected), "{sql}");
     }
 }
 

@@ -1,6 +1,7 @@
 //! `shardlab verify` against real servers.
 
 mod applications;
+mod changes;
 mod differential;
 mod prepared;
 mod report;

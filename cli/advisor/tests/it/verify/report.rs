@@ -5,7 +5,7 @@ use shardlab_advisor::Advisor;
 use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::{Input, Metrics, Options, Route, Target};
 use shardlab_advisor_cli::servers::{Package, Postgres};
-use shardlab_advisor_cli::verify::{Experiment, FigureCheck, Servers, Verification};
+use shardlab_advisor_cli::verify::{Experiment, FigureCheck, Omission, Servers, Verification};
 use shardlab_routing::{Abilities, Joins};
 
 const SCHEMA: &str = "
@@ -40,18 +40,18 @@ fn advisor(workload: &str, target: Target) -> Advisor {
 }
 
 /// One server that holds the databases of all runs of a test.
-struct TestServer {
+pub(super) struct TestServer {
     servers: Servers,
     _server: Postgres,
 }
 
 impl TestServer {
-    fn start() -> Option<Self> {
+    pub(super) fn start() -> Option<Self> {
         let server = Postgres::start(&installed(Package::POSTGRES)?, 1, &[]).unwrap();
         Some(Self { servers: connect(postgres_url(&server)), _server: server })
     }
 
-    fn verify(&self, advisor: &Advisor) -> Verification {
+    pub(super) fn verify(&self, advisor: &Advisor) -> Verification {
         Experiment::new(advisor).unwrap().run(&self.servers).unwrap()
     }
 
@@ -162,4 +162,34 @@ fn statements_without_a_compared_call_are_taken_out_of_the_figures() {
 
     let failures = with_unsent(1_500).failures;
     assert_eq!(failures, ["the compared statements have less than half of the calls"]);
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn transactions_are_compared_with_their_own_expectation() {
+    let Some(server) = TestServer::start() else { return };
+    // Of four transactions, one scatters, one stays on a shard, and two have a refused upsert.
+    let transaction = |number: usize| {
+        let statement = match number % 4 {
+            0 => format!("select * from bids where amount = {number}"),
+            1 => format!("select * from bids where buyer_id = {number}"),
+            _ => format!(
+                "insert into bids values ({number}, 1, 1) on conflict (buyer_id, id) do nothing"
+            ),
+        };
+        format!(
+            "begin; update bids set amount = 1 where buyer_id = {number}; {statement}; commit;\n"
+        )
+    };
+    let log: String = (0..40).map(transaction).collect();
+    let result = server.verify(&advisor(&log, Target::Postgres));
+    assert!(result.passed, "{result}");
+    let FigureCheck { reported, coverage, expected, observed, tolerance, .. } =
+        *figure(&result, "Cross-shard transactions");
+    let shares = [reported, coverage, expected, observed, tolerance];
+    assert_eq!(shares.map(|share| (share * 100.0).round()), [25.0, 50.0, 50.0, 50.0, 1.0]);
+    assert_eq!(result.transactions.as_ref().unwrap().left_out, [(Omission::Refused, 20)].into());
+    for sentence in ["20 of 40: a statement was refused", "Only 20 of 40 transactions"] {
+        assert!(result.to_string().contains(sentence), "{result}");
+    }
 }

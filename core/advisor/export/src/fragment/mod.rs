@@ -18,6 +18,7 @@
 //!
 //! Invariant: printing is idempotent, so checking a schema a second time changes nothing.
 
+pub(crate) mod clauses;
 mod functions;
 mod tokens;
 

@@ -10,7 +10,7 @@ pub(crate) mod transfer;
 
 use crate::ddl;
 use crate::plan::{Plan, speaks_postgres};
-use crate::quote::{identifier, is_allowed_in_file, mysql_identifier};
+use crate::quote::{identifier, is_allowed_in_file, join, mysql_identifier};
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_advisor_model::{Design, Export, ExportFile, Options, Target};
 
@@ -62,15 +62,25 @@ fn widened_foreign_keys(plan: &Plan) -> Option<ExportFile> {
     const NAME: &str = "widened-foreign-keys.sql";
     const PURPOSE: &str =
         "Optional. Keep only the keys for which preflight.sql finds no exception.";
-    let relations = plan.tables.iter().flat_map(|table| &table.optional_foreign_keys);
-    relations.clone().next()?;
-    Some(if plan.target == Target::Vitess {
-        let mut statements = vec![format!("USE {}", crate::vitess::SHARDED)];
-        statements.extend(crate::mysql::add_foreign_keys(plan, relations));
-        sql_file(NAME, PURPOSE, &statements)
+    let suggested: Vec<_> =
+        plan.tables.iter().flat_map(|table| &table.optional_foreign_keys).collect();
+    if suggested.is_empty() {
+        return None;
+    }
+    let relations = suggested.iter().map(|key| &key.relation);
+    let additions = if plan.target == Target::Vitess {
+        crate::mysql::add_foreign_keys(plan, relations)
     } else {
-        let add = |relation| ddl::add_foreign_key(relation, identifier);
-        psql_file(NAME, PURPOSE, &relations.map(add).collect::<Vec<_>>())
+        relations.map(|relation| ddl::add_foreign_key(relation, identifier)).collect()
+    };
+    let statements = suggested.iter().zip(additions).map(|(key, addition)| {
+        join(key.warnings(), "", |warning| format!("-- {warning}\n")) + &addition
+    });
+    Some(if plan.target == Target::Vitess {
+        let select_keyspace = format!("USE {}", crate::vitess::SHARDED);
+        sql_file(NAME, PURPOSE, &Vec::from_iter([select_keyspace].into_iter().chain(statements)))
+    } else {
+        psql_file(NAME, PURPOSE, &Vec::from_iter(statements))
     })
 }
 

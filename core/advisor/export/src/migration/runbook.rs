@@ -21,6 +21,16 @@ const SWITCH_STEP: &str = "Compare the target's row counts with a new run of `pr
     After that, the new rows must be copied back. Keep the source read-only until a backup of the \
     target has been restored successfully.";
 
+const SUPPLY_KEYS: &str = "**Supply each backfilled key.** Once the backfill has added the \
+    columns, deploy code that sets them in every INSERT and COPY, to the value of the parent row. \
+    The target does not fill them.";
+
+const KEYS_PRECONDITION: &str = "**Do not switch until the deployed application supplies each of \
+    these keys in every INSERT and COPY.** The target does not fill them. From the moment of the \
+    switch, it refuses a row without its key, or stores the row apart from its parent if the key \
+    may be NULL. To check, run the application's tests under `shardlab record --design \
+    design.json`, which lists such an INSERT as refused.";
+
 /// A numbered section of a runbook.
 pub(crate) struct Step {
     title: &'static str,
@@ -59,20 +69,30 @@ fn steps(plan: &Plan, design: &Design, shards: usize, deployment: &Deployment) -
         Step::new("Accept the repairs", repairs_step(plan)),
     ]);
     let preparation = [
-        Step::new("Change the application", application_step(plan, deployment)),
+        Step::new("Change the application", application_step(plan, design, deployment)),
         Step::new("Check the rows", preflight_step()),
         Step::new("Create the target", create_step(plan, deployment)),
     ];
+    let keys = new_keys(design);
     if plan.target == Target::Postgres {
-        let keys = new_keys(design);
         steps.extend(online::steps(plan, shards, deployment.requirements, &keys, preparation));
     } else {
         steps.push(Step::new("Backfill the shard keys", backfill_step(design)));
         steps.extend(preparation);
         steps.push(Step::new("Stop writes and copy the rows", copy_step(plan, deployment)));
-        steps.push(Step::new("Switch over", SWITCH_STEP.into()));
+        steps.push(switch_step(&keys, SWITCH_STEP));
     }
     steps
+}
+
+/// The switch, which opens with its precondition if the table `new_keys` lists any backfilled key.
+pub(crate) fn switch_step(new_keys: &str, instructions: &str) -> Step {
+    let precondition = if new_keys.is_empty() {
+        String::new()
+    } else {
+        format!("{KEYS_PRECONDITION}\n\n{new_keys}\n\n")
+    };
+    Step::new("Switch over", precondition + instructions)
 }
 
 pub(super) fn render(
@@ -178,13 +198,14 @@ fn backfill_step(design: &Design) -> String {
 
 /// The changes that the application needs, followed by a list of the lookup tables if there are
 /// any.
-fn application_step(plan: &Plan, deployment: &Deployment) -> String {
+fn application_step(plan: &Plan, design: &Design, deployment: &Deployment) -> String {
     let main_change = if is_relational(plan.target) {
         "Add the shard key to the queries that the report lists."
     } else {
         "Rewrite the SQL. The export maps tables one to one, and does not denormalize joins."
     };
-    let changes = [&main_change].into_iter().chain(deployment.differences);
+    let supply_keys = (!backfills(design).is_empty()).then_some(&SUPPLY_KEYS);
+    let changes = supply_keys.into_iter().chain([&main_change]).chain(deployment.differences);
     let list = join(changes, "\n", |change| format!("- {change}"));
     let rows = plan.tables.iter().flat_map(|owner| {
         owner

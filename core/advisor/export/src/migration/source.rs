@@ -102,7 +102,7 @@ impl Dialect {
                 &format!(" WHERE {}", any_null(table.shard_key())),
             ));
         }
-        for relation in &table.optional_foreign_keys {
+        for relation in table.optional_foreign_keys.iter().map(|key| &key.relation) {
             let filter = format!(
                 "\nWHERE NOT ({})\n    AND NOT EXISTS (SELECT 1 FROM {} p WHERE {})",
                 any_null(&relation.columns),

@@ -11,13 +11,20 @@
 //! dropped, and the application must prevent orphans. CockroachDB enforces foreign keys across
 //! nodes, so it needs neither repair. `actions` repairs the clauses of the foreign keys that stay.
 
-use super::actions::{
-    WRITING_ACTIONS, present_clauses, repair_actions, repair_for_mysql, repair_widened,
-};
+use super::actions::{Caveat, ForeignKey, writing_actions};
 use super::{Plan, PlannedTable, is_relational};
+use crate::quote::join;
 use crate::types::base_name;
-use alloc::{collections::BTreeMap, format, string::String};
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 use shardlab_advisor_model::{Column, Kind, Relation, Target};
+
+/// A widened foreign key that is offered to the user instead of being exported. It includes the
+/// shard key, and so holds only if related rows share that key.
+pub(crate) struct SuggestedForeignKey {
+    pub relation: Relation,
+    /// The ways in which its clauses differ from the declared ones.
+    pub caveats: Vec<Caveat>,
+}
 
 /// The treatment of one foreign key on the target.
 enum Decision {
@@ -45,17 +52,10 @@ pub(super) fn repair(plan: &mut Plan) {
                 Some(parent) => decide(child, parent, &relation, plan.target),
                 None => Decision::Drop("The parent is not in the schema."),
             };
-            // Citus calls an unsharded table local.
             let is_reference_to_local =
                 child.is_reference() && parent.is_some_and(|parent| !parent.is_reference());
             let table = &mut plan.tables[position];
-            if let Some(mut kept) = apply(table, relation, decision, plan.target) {
-                repair_actions(table, &mut kept, is_reference_to_local, plan.target);
-                if plan.target == Target::Vitess {
-                    repair_for_mysql(table, &mut kept);
-                }
-                table.foreign_keys.push(kept);
-            }
+            apply(table, &relation, decision, is_reference_to_local, plan.target);
         }
     }
 }
@@ -149,46 +149,76 @@ fn decide_sharded(table: &PlannedTable, parent: &PlannedTable, relation: &Relati
     }
 }
 
-pub(super) fn describe(relation: &Relation) -> String {
+fn describe(relation: &Relation) -> String {
     let (own, theirs) = (relation.columns.join(", "), relation.parent_columns.join(", "));
     format!("FOREIGN KEY ({own}) REFERENCES {} ({theirs})", relation.parent)
 }
 
-/// Records the repair that a decision implies, and returns the foreign key that remains.
+/// Gives the table the foreign key that a decision leaves, and records the repairs.
 fn apply(
     table: &mut PlannedTable,
-    relation: Relation,
+    declared: &Relation,
     decision: Decision,
+    is_reference_to_local: bool,
     target: Target,
-) -> Option<Relation> {
-    let constraint = describe(&relation);
-    let actions = present_clauses(&relation, &WRITING_ACTIONS);
-    let duty = if actions.is_empty() { String::new() } else { format!(" and perform {actions}") };
-    let dropped = format!("Drop it. The application must prevent orphans{duty}.");
+) {
+    let constraint = describe(declared);
+    let foreign_key = ForeignKey { table, declared, is_reference_to_local, target };
     match decision {
-        Decision::Keep => return Some(relation),
+        Decision::Keep => {
+            let mut kept = declared.clone();
+            let caveats = foreign_key.adapt_clauses(&mut kept);
+            keep(table, kept, &caveats);
+        }
         Decision::Widen(mut widened) => {
-            let repair =
-                format!("Use {}. Every insert must supply the parent's key.", describe(&widened));
+            let caveats = foreign_key.adapt_clauses(&mut widened);
+            let definition = describe_with_clauses(&widened);
+            let repair = format!("Use {definition}. Every insert must supply the parent's key.");
             table.record_repair(&constraint, LACKS_KEY, &repair);
-            repair_widened(table, &mut widened);
-            return Some(widened);
+            keep(table, widened, &caveats);
         }
-        Decision::Suggest(mut widened) => {
-            let repair = format!(
-                "{dropped} If related rows always share their key (preflight.sql counts the \
-                 exceptions), add {} from widened-foreign-keys.sql instead.",
-                describe(&widened)
-            );
+        Decision::Suggest(mut relation) => {
+            let caveats = foreign_key.adapt_clauses(&mut relation);
+            let suggested = SuggestedForeignKey { relation, caveats };
+            let repair = format!("{} {}", drop_repair(declared), suggested.offer());
             table.record_repair(&constraint, LACKS_KEY, &repair);
-            // The report already lists this foreign key as dropped, with all of its actions.
-            let reported = table.repairs.len();
-            repair_widened(table, &mut widened);
-            repair_actions(table, &mut widened, /* is_reference_to_local */ false, target);
-            table.repairs.truncate(reported);
-            table.optional_foreign_keys.push(widened);
+            table.optional_foreign_keys.push(suggested);
         }
-        Decision::Drop(reason) => table.record_repair(&constraint, reason, &dropped),
+        Decision::Drop(reason) => table.record_repair(&constraint, reason, &drop_repair(declared)),
     }
-    None
+}
+
+fn keep(table: &mut PlannedTable, relation: Relation, caveats: &[Caveat]) {
+    for Caveat { clauses, reason, repair } in caveats {
+        table.record_repair(&format!("{} {clauses}", describe(&relation)), reason, repair);
+    }
+    table.foreign_keys.push(relation);
+}
+
+fn describe_with_clauses(relation: &Relation) -> String {
+    format!("{} {}", describe(relation), relation.actions).trim_end().into()
+}
+
+fn drop_repair(relation: &Relation) -> String {
+    let actions = writing_actions(relation);
+    let duty = if actions.is_empty() { String::new() } else { format!(" and perform {actions}") };
+    format!("Drop it. The application must prevent orphans{duty}.")
+}
+
+impl SuggestedForeignKey {
+    /// One line for each caveat, which the repair and the exported file both show.
+    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
+        self.caveats.iter().map(|Caveat { clauses, reason, repair }| {
+            format!("Warning about {clauses}: {reason} {repair}")
+        })
+    }
+
+    fn offer(&self) -> String {
+        format!(
+            "If related rows always share their key (preflight.sql counts the exceptions), add {} \
+             from widened-foreign-keys.sql instead.{}",
+            describe_with_clauses(&self.relation),
+            join(self.warnings(), "", |warning| format!(" {warning}"))
+        )
+    }
 }

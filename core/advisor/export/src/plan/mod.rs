@@ -23,6 +23,7 @@
 //! disagree.
 
 mod actions;
+mod duplicates;
 mod features;
 mod foreign_keys;
 mod keys;
@@ -35,6 +36,7 @@ use crate::types::defined_by;
 use crate::{backfills, migrated_schema};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
+use foreign_keys::SuggestedForeignKey;
 use shardlab_advisor_model::{
     Column, Design, Evidence, Index, Placement, RefusedConstraint, Relation, Schema, Table,
     TableDesign, Target,
@@ -71,9 +73,7 @@ pub(crate) struct PlannedTable {
     pub sequences: BTreeMap<String, String>,
     /// A column added for lack of a primary key.
     pub surrogate_key: Option<String>,
-    /// Foreign keys that are suggested to the user instead of being exported. They include the
-    /// shard key, and so hold only if related rows share that key.
-    pub optional_foreign_keys: Vec<Relation>,
+    pub optional_foreign_keys: Vec<SuggestedForeignKey>,
     /// The constraints that had to be repaired, each with its problem and its repair.
     pub repairs: Vec<RefusedConstraint>,
 }

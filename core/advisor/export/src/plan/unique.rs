@@ -7,13 +7,14 @@
 //! For example, with the shard key `tenant_id`, `UNIQUE (email)` becomes `UNIQUE (tenant_id,
 //! email)`. Two tenants may then have the same address, so the repair also states whether something
 //! else keeps the old guarantee. A *lookup table*, which is sharded by `email` and points to the
-//! rows, can do so.
+//! rows, can do so. `duplicates` words this part of the repair.
 //!
 //! Some targets are stricter, and need the shard key at the start of the index. CockroachDB is more
 //! lenient: its secondary indexes span all nodes, so only its primary key must change. A target
 //! that places rows by their primary key also needs every such table to have one, which
 //! `ensure_primary_key` provides.
 
+use super::duplicates::Widening;
 use super::{Plan, PlannedTable, contains_all, partitions_every_table, prefixed, speaks_postgres};
 use crate::fragment::has_index_column;
 use crate::quote::identifiers;
@@ -54,7 +55,7 @@ pub(super) fn ensure_primary_key(table: &mut PlannedTable, target: Target) {
 }
 
 /// Whether an index is neither an expression index nor a partial one.
-fn is_plain(index: &Index) -> bool {
+pub(super) fn is_plain(index: &Index) -> bool {
     index.expression.is_none() && index.predicate.is_none()
 }
 
@@ -72,6 +73,9 @@ pub(super) fn repair(table: &mut PlannedTable, target: Target) {
     for column in &mut table.columns {
         column.not_null |= primary.contains(&column.name);
     }
+    let is_key_unique = table.indexes.iter().any(|index| {
+        index.is_unique && is_plain(index) && contains_all(table.shard_key(), &index.columns)
+    });
     for index in core::mem::take(&mut table.indexes) {
         if !index.is_unique {
             table.indexes.push(index);
@@ -91,7 +95,7 @@ pub(super) fn repair(table: &mut PlannedTable, target: Target) {
         } else if is_accepted(table.shard_key(), &index, target) {
             table.indexes.push(index);
         } else {
-            lead_with_key(table, index, target);
+            lead_with_key(table, index, is_key_unique, target);
         }
     }
     if !speaks_postgres(target) {
@@ -131,7 +135,7 @@ fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
 
 /// Replaces a unique index with one that starts with the shard key. An index on the original
 /// columns stays for the queries that lack the key.
-fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
+fn lead_with_key(table: &mut PlannedTable, index: Index, is_key_unique: bool, target: Target) {
     let is_nullable = table.is_nullable(table.shard_key());
     // A primary key cannot include a column that may be NULL.
     let mut widened = Index { is_primary: index.is_primary && !is_nullable, ..index.clone() };
@@ -149,7 +153,8 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
         Target::MongoDb => "A unique index must start with the shard key.",
         _ => "The target places rows by the first columns of the primary key.",
     };
-    let repair = format!("Use {}. {}", describe(&widened), consequence(table, &index, target));
+    let widening = Widening { table, declared: &index, is_key_unique, target };
+    let repair = widening.repair(&describe(&widened));
     table.record_repair(&describe(&index), reason, &repair);
     // The old index stays unique in two cases. CockroachDB enforces it across nodes. In PostgreSQL,
     // rows with a NULL key escape the widened constraint but share a shard, where the old index can
@@ -157,38 +162,6 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, target: Target) {
     let is_unique = target == Target::CockroachDb || (target == Target::Postgres && is_nullable);
     table.indexes.push(widened);
     table.indexes.push(Index { name: String::new(), is_primary: false, is_unique, ..index });
-}
-
-/// A sentence on how much of the original guarantee remains once `index` is widened.
-fn consequence(table: &PlannedTable, index: &Index, target: Target) -> String {
-    let key = table.shard_key().join(", ");
-    let lookup = table
-        .lookups
-        .iter()
-        .find(|lookup| lookup.is_unique && index.columns.contains(&lookup.column));
-    // If the index covers the columns that refer to the parent, duplicates would share their
-    // parent, and so their backfilled key.
-    let parent =
-        table.design.backfill.as_ref().filter(|path| contains_all(&index.columns, &path.columns));
-    if target == Target::CockroachDb {
-        "A unique index keeps the old guarantee, at the cost of a second write.".into()
-    } else if contains_all(&index.columns, table.shard_key()) {
-        "Only the order of the columns changes.".into()
-    } else if let (Some(lookup), Target::Postgres | Target::Vitess) = (lookup, target) {
-        format!(
-            "{} keeps the values unique, at the cost of a write to a second shard.",
-            lookup.table.name
-        )
-    } else if let Some(relation) = parent {
-        format!("Nothing is lost while each row has the {key} of its row in {}.", relation.parent)
-    } else if index.columns.iter().any(|column| table.sequences.contains_key(column)) {
-        format!(
-            "The sequence still generates distinct values; explicit ones are checked only within \
-             one {key}."
-        )
-    } else {
-        format!("Rows with different {key} may then have the same value.")
-    }
 }
 
 /// Reports a change in how inserts treat duplicate keys. It affects all tables alike, so it is

@@ -24,7 +24,7 @@ use crate::simulate::parameters::{ARRAY_LENGTH, Parameter, parameters};
 use crate::simulate::rewrite::Rewrite;
 use crate::simulate::scope::{Scope, positions, unique_keys};
 use crate::simulate::skew::distinct_keys;
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
 use shardlab_sql::parse::replace_tokens;
@@ -220,7 +220,8 @@ impl<'g> Generator<'g> {
         };
         Query {
             name: scope.table(shape.accesses[0].table).name.clone(),
-            sql: Rewrite { scope, design, ignores_conflicts: true, key }.apply(template, sql),
+            sql: Rewrite { scope, design, ignores_conflicts: true, key, changes: BTreeSet::new() }
+                .apply(template, sql),
             weight: scope.share([template].into_iter()),
         }
     }

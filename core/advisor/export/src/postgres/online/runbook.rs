@@ -1,7 +1,7 @@
 //! The steps of the runbook that are particular to the online migration.
 
 use super::estimate::Estimate;
-use crate::migration::runbook::{Step, commands, markdown_table};
+use crate::migration::runbook::{Step, commands, markdown_table, switch_step};
 use crate::plan::Plan;
 use alloc::{format, string::String};
 use shardlab_base::number::pluralize;
@@ -25,7 +25,8 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     - TRUNCATE and changes to tables and types are refused, because replication would not carry \
     them. For a change that adds no table or partition and leaves the columns alone, first run \
     `SET shardlab.allow_ddl = on`.\n\
-    - Triggers fill the backfilled keys, and pass a parent's new key on to its children. Index the \
+    - Triggers fill the backfilled keys, and pass a parent's new key on to its children. Only the source \
+    has them, so the application must supply the keys itself before the switch. Index the \
     children's references if such keys change. The change is refused above READ COMMITTED.\n\
     - Each lookup table also exists on the source.\n\
     - A table without a primary key has the column `shardlab_row_id`. A table whose shard key has \
@@ -142,7 +143,7 @@ pub(crate) fn steps(
     let after = [
         Step::new("Copy the rows", command("copy", COPY)),
         Step::new("Compare the checksums", command("compare", COMPARE)),
-        Step::new("Switch over", command("switch", SWITCH)),
+        switch_step(new_keys, &command("switch", SWITCH)),
         Step::new("Go back if necessary", GO_BACK.into()),
         Step::new("If the source refuses a row", CONFLICTS.into()),
         Step::new("If a server is lost", LOST_SERVERS.into()),

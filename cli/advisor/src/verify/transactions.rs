@@ -1,0 +1,195 @@
+//! Compares the share of cross-shard transactions with the replay.
+//!
+//! The shards of some calls cannot be observed, for example because the target refuses them. The
+//! transactions that remain are no random sample, so the report's share does not apply to them.
+//! Instead, the routing analysis gives each of them its own probability of spanning shards, and the
+//! mean of these is compared with the share that did span shards.
+//!
+//! For example, let half of the transactions scatter, and let the others stay on one shard but have
+//! a refused statement. The report says 50 %. Only the first half is compared, and 100 % of it is
+//! expected to span shards.
+//!
+//! Invariant: whether a transaction is compared never depends on whether it was seen to span
+//! shards, since that would select the outcome.
+
+use super::figures::EXCEPTION_SHARE;
+use super::prediction::Place;
+use super::{Experiment, FigureCheck, Omission, Shards, TransactionCounts, Unit};
+use shardlab_advisor::search::cross_shard_probability;
+use shardlab_routing::{Plan, Router, Shape, Transaction};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A random error is accepted up to this many standard deviations.
+const DEVIATIONS: f64 = 3.0;
+/// The report examines at least this many transactions, unless the replay has fewer too.
+const MIN_REPORT_SAMPLE: f64 = 500.0;
+
+/// The calls of one transaction whose shards were observed.
+#[derive(Default)]
+pub(super) struct TransactionSample {
+    /// The analysis of these calls, as the user wrote them.
+    pub(super) analysis: Transaction,
+    pub(super) servers: Shards,
+    pub(super) places: BTreeSet<Place>,
+    /// The reason for the first of the other calls, if there are any.
+    pub(super) unobserved: Option<Omission>,
+}
+
+impl TransactionSample {
+    /// The reason to leave the transaction out. If the analysis sends an observed call to every
+    /// shard, the other calls cannot change its expectation, so the transaction is compared anyway.
+    fn omission(&self) -> Option<Omission> {
+        self.unobserved.filter(|_| self.analysis.place_count().is_some())
+    }
+
+    /// Whether the hash function decides if the transaction spans shards.
+    fn depends_on_hash(&self) -> bool {
+        self.analysis.place_count().is_some_and(|count| count.max(self.places.len()) > 1)
+    }
+}
+
+pub(super) fn count(transactions: &[TransactionSample]) -> TransactionCounts {
+    let mut counts = TransactionCounts::default();
+    for transaction in transactions {
+        match transaction.omission() {
+            Some(omission) => *counts.left_out.entry(omission).or_default() += 1,
+            None => counts.compared += 1,
+        }
+    }
+    counts
+}
+
+/// The comparison with the servers, if any transaction was observed. That comparison does not use
+/// the `reported` share, so a second figure is added if the analysis contradicts the report.
+pub(super) fn compare(
+    reported: f64,
+    experiment: &Experiment<'_>,
+    transactions: &[TransactionSample],
+) -> impl Iterator<Item = FigureCheck> {
+    let shards = experiment.advisor.options.shards as f64;
+    let colocates_tables = experiment.abilities.colocates_tables;
+    let observed = observed_share(reported, transactions, shards, colocates_tables);
+    let analyzed = analyzed_share(reported, experiment, transactions.len());
+    observed.into_iter().chain(analyzed.filter(FigureCheck::differs))
+}
+
+fn observed_share(
+    reported: f64,
+    transactions: &[TransactionSample],
+    shards: f64,
+    colocates_tables: bool,
+) -> Option<FigureCheck> {
+    let compared: Vec<_> =
+        transactions.iter().filter(|transaction| transaction.omission().is_none()).collect();
+    let count = compared.len() as f64;
+    let probabilities =
+        compared.iter().map(|transaction| cross_shard_probability(&transaction.analysis, shards));
+    let spanning = compared.iter().filter(|transaction| transaction.servers.len() > 1);
+    (!compared.is_empty()).then(|| FigureCheck {
+        name: "Cross-shard transactions",
+        unit: Unit::Share,
+        reported,
+        coverage: count / transactions.len() as f64,
+        expected: probabilities.sum::<f64>() / count,
+        observed: spanning.count() as f64 / count,
+        tolerance: (EXCEPTION_SHARE + hashing_error(&compared, colocates_tables)).min(1.0),
+    })
+}
+
+/// The report's share beside the analysis of all logged transactions that use a table.
+fn analyzed_share(
+    reported: f64,
+    experiment: &Experiment<'_>,
+    replayed: usize,
+) -> Option<FigureCheck> {
+    let advisor = experiment.advisor;
+    let (router, shards) = (experiment.routed.router(), advisor.options.shards as f64);
+    let templates = plan_templates(experiment, &router);
+    let (mut logged, mut spanning) = (0.0, 0.0);
+    for calls in &advisor.input.workload.sample {
+        let (mut transaction, mut uses_tables) = (Transaction::default(), false);
+        for call in calls {
+            if let Some(PlannedTemplate { shape, plan }) = &templates[call.template] {
+                transaction.add(&router, shape, plan, &call.arguments);
+                uses_tables |= !shape.accesses.is_empty();
+            }
+        }
+        logged += f64::from(uses_tables);
+        spanning += cross_shard_probability(&transaction, shards);
+    }
+    (replayed > 0 && logged > 0.0).then(|| FigureCheck {
+        name: "Cross-shard transactions, by analysis of the log",
+        unit: Unit::Share,
+        reported,
+        coverage: 1.0,
+        expected: reported,
+        observed: spanning / logged,
+        tolerance: EXCEPTION_SHARE + sampling_error(spanning / logged, replayed as f64, logged),
+    })
+}
+
+/// A template as the user wrote it, with its plan under the design.
+pub(super) struct PlannedTemplate<'a> {
+    pub(super) shape: &'a Shape,
+    pub(super) plan: Plan,
+}
+
+/// By template; `None` for one that the analysis does not understand.
+pub(super) fn plan_templates<'a>(
+    experiment: &Experiment<'a>,
+    router: &Router<'_>,
+) -> Vec<Option<PlannedTemplate<'a>>> {
+    let shapes = experiment.advisor.analysis.shapes.iter();
+    let plan = |shape| PlannedTemplate { shape, plan: router.plan(shape) };
+    shapes.map(|shape| shape.as_ref().ok().map(plan)).collect()
+}
+
+/// The report draws a sample from the `logged` transactions, without replacement. The variance of
+/// its share vanishes if it has taken every transaction.
+fn sampling_error(share: f64, replayed: f64, logged: f64) -> f64 {
+    let sampled = replayed.min(MIN_REPORT_SAMPLE);
+    let variance = share * (1.0 - share) * (1.0 / sampled - 1.0 / logged);
+    DEVIATIONS * variance.max(0.0).sqrt()
+}
+
+/// The report expects two keys to share a shard with some probability, but the real hash either
+/// joins them or not. Transactions with the same places are therefore one trial, whose standard
+/// deviation is at most a half. Without co-location, whole ranges of keys are placed at random, so
+/// all transactions are taken for one trial.
+fn hashing_error(transactions: &[&TransactionSample], colocates_tables: bool) -> f64 {
+    let mut trials: BTreeMap<Option<&BTreeSet<Place>>, f64> = BTreeMap::new();
+    for transaction in transactions.iter().filter(|transaction| transaction.depends_on_hash()) {
+        let trial = colocates_tables.then_some(&transaction.places);
+        *trials.entry(trial).or_default() += 1.0 / transactions.len() as f64;
+    }
+    let deviation = trials.values().map(|share| share * share).sum::<f64>().sqrt() / 2.0;
+    (DEVIATIONS * deviation).min(trials.values().sum())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A transaction that the analysis keeps on one shard.
+    fn local(servers: &[usize], unobserved: Option<Omission>) -> TransactionSample {
+        let servers = servers.iter().copied().collect();
+        TransactionSample { servers, unobserved, ..TransactionSample::default() }
+    }
+
+    #[test]
+    fn the_outcome_does_not_decide_whether_a_transaction_is_compared() {
+        let refused = Some(Omission::Refused);
+        let transactions = [local(&[0], None), local(&[0], refused), local(&[0, 1], refused)];
+        let counts = count(&transactions);
+        assert_eq!((counts.compared, counts.left_out[&Omission::Refused]), (1, 2));
+        assert!(observed_share(0.5, &transactions[1..], 3.0, true).is_none());
+    }
+
+    #[test]
+    fn transactions_that_are_left_out_do_not_widen_the_tolerance() {
+        let mut transactions = vec![local(&[0, 1], None), local(&[0], None)];
+        transactions.resize_with(10, || local(&[], Some(Omission::AddedKey)));
+        let figure = observed_share(0.5, &transactions, 3.0, true).unwrap();
+        assert!(figure.differs(), "{figure:?}");
+    }
+}
