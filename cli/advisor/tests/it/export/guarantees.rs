@@ -73,6 +73,16 @@ fn a_declared_list_of_columns_stays_or_goes_with_its_action() {
 }
 
 #[test]
+fn a_list_of_columns_holds_only_names() {
+    for actions in ["SET NULL (vet + 1)", "SET NULL ()", "SET NULL ((vet))", "CASCADE (vet)"] {
+        let mut case = visits("");
+        case.schema.tables[1].foreign_keys[0].actions = format!("ON DELETE {actions}");
+        assert!(!case.file(Target::Postgres, WIDENED).contains("ON DELETE"), "{actions}");
+        assert!(repairs(&case, Target::Postgres, "Actions of").starts_with("Leave it out"));
+    }
+}
+
+#[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn deleting_a_parent_clears_the_reference_and_keeps_the_shard_key() {
     let Some(rehearsal) = Rehearsal::start(Target::Postgres, "true") else { return };

@@ -35,7 +35,7 @@ fn repairs_depend_on_the_target() {
         (Target::Citus, "posts", "PRIMARY KEY (id)", "PRIMARY KEY (author, id)"),
         (Target::Citus, "posts", "Shard key", "bigint"),
         (Target::Citus, "posts", "ON UPDATE CASCADE", "without this action"),
-        (Target::Citus, "users", "UNIQUE (email)", "may then have the same value"),
+        (Target::Citus, "users", "UNIQUE (email)", "Uniqueness is lost"),
         (Target::Postgres, "users", "UNIQUE (email)", "users_by_email keeps the values unique"),
         (Target::Postgres, "alerts", "Enum key", "domain"),
         (Target::Postgres, "jobs", "FOREIGN KEY", "Drop"),
@@ -66,9 +66,8 @@ fn suggested_foreign_keys_are_exported_without_actions_that_move_a_row() {
     likes.foreign_keys[1].actions = "ON DELETE SET NULL".into();
     for target in [Target::Postgres, Target::Citus, Target::Vitess] {
         let sql = case.file(target, "widened-foreign-keys.sql").replace(['"', '`'], "");
-        let action = if target == Target::Postgres { " ON DELETE SET NULL (post)" } else { "" };
-        let expected = format!("(fan, post)\n    REFERENCES posts (author, id){action};");
-        assert!(sql.contains(&expected), "{sql}");
+        assert!(sql.contains("(fan, post)\n    REFERENCES posts (author, id);"), "{sql}");
+        assert!(sql.contains("-- Warning about ON DELETE SET NULL: A cascade"), "{sql}");
     }
 }
 

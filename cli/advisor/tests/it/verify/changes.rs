@@ -31,11 +31,17 @@ fn advisor() -> Advisor {
 #[test]
 fn a_backfilled_key_is_a_required_change_but_a_serial_one_is_not() {
     let advisor = advisor();
-    let calls = experiment(&advisor).dataset.transactions.into_iter().flatten();
-    let key_changes: Vec<_> = calls
-        .map(|call| call.changes.into_iter().find(|change| *change != Change::IgnoredConflict))
-        .collect();
-    assert_eq!(key_changes, [Some(Change::DefaultKey), None, Some(Change::MissingKey)]);
+    let calls: Vec<_> = experiment(&advisor).dataset.transactions.into_iter().flatten().collect();
+    for (table, expected) in [
+        ("clinics", Some(Change::DefaultKey)),
+        ("visits", None),
+        ("doses", Some(Change::MissingKey)),
+    ] {
+        let call = calls.iter().find(|call| call.sql.contains(table)).unwrap();
+        let key_change = call.changes.iter().find(|change| **change != Change::IgnoredConflict);
+        assert_eq!(key_change.copied(), expected, "{}", call.sql);
+    }
+    assert!(Change::MissingKey.is_required() && !Change::DefaultKey.is_required());
 }
 
 #[test]

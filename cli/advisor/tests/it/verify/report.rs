@@ -181,15 +181,15 @@ fn transactions_are_compared_with_their_own_expectation() {
             "begin; update bids set amount = 1 where buyer_id = {number}; {statement}; commit;\n"
         )
     };
-    let log: String = (0..40).map(transaction).collect();
+    let log: String = (0..120).map(transaction).collect();
     let result = server.verify(&advisor(&log, Target::Postgres));
     assert!(result.passed, "{result}");
     let FigureCheck { reported, coverage, expected, observed, tolerance, .. } =
         *figure(&result, "Cross-shard transactions");
     let shares = [reported, coverage, expected, observed, tolerance];
     assert_eq!(shares.map(|share| (share * 100.0).round()), [25.0, 50.0, 50.0, 50.0, 1.0]);
-    assert_eq!(result.transactions.as_ref().unwrap().left_out, [(Omission::Refused, 20)].into());
-    for sentence in ["20 of 40: a statement was refused", "Only 20 of 40 transactions"] {
+    assert_eq!(result.transactions.as_ref().unwrap().left_out, [(Omission::Refused, 60)].into());
+    for sentence in ["60 of 120: a statement was refused", "Only 60 of 120 transactions"] {
         assert!(result.to_string().contains(sentence), "{result}");
     }
 }

@@ -4,7 +4,8 @@
 //! a clause can end with a list of columns, and a quoted column can have any name. For example,
 //! `ON DELETE SET NULL (vet_id) NOT DEFERRABLE` has two clauses, and neither is `DEFERRABLE`.
 
-use super::tokens::{Kind, tokenize};
+use super::tokens::{Kind, Token, tokenize};
+use super::{Rejection, Result};
 use crate::quote::{identifiers, join};
 use alloc::{format, string::String, vec::Vec};
 
@@ -20,6 +21,30 @@ impl Clause {
     pub(crate) fn is_any(&self, keywords: &[&str]) -> bool {
         keywords.contains(&self.keywords.as_str())
     }
+}
+
+/// Checks and removes the lists of columns, which the engine's parser does not know. A list may
+/// only follow ON DELETE SET NULL or SET DEFAULT, and holds only names.
+pub(super) fn without_column_lists(tokens: Vec<Token>) -> Result<Vec<Token>> {
+    let mut keywords: Vec<Token> = Vec::new();
+    let mut tokens = tokens.into_iter();
+    while let Some(token) = tokens.next() {
+        if !token.is_any("(") {
+            keywords.push(token);
+            continue;
+        }
+        let list: Vec<_> = tokens.by_ref().take_while(|token| token.depth > 0).collect();
+        let mut items = list.split(|token| token.is_any(","));
+        let has_only_names = items.all(|item| matches!(item, [name] if name.name().is_some()));
+        let follows_action = matches!(
+            &keywords[..],
+            [.., event, set, _] if event.is_any("delete") && set.is_any("set")
+        );
+        if !(has_only_names && follows_action) {
+            return Err(Rejection::Syntax);
+        }
+    }
+    Ok(keywords)
 }
 
 /// The clauses of a text that has passed `foreign_key_actions`.

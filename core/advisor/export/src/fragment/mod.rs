@@ -139,14 +139,14 @@ fn without_key_options(mut key: &[Token]) -> &[Token] {
 /// The clauses that follow the referenced columns of a foreign key.
 pub(crate) fn foreign_key_actions(text: &str) -> Result<String> {
     let tokens = tokenize(text)?;
-    // Other words could add a second action to the ALTER TABLE, except in SET NULL (columns).
-    let is_allowed =
-        |token: &Token| token.depth > 0 || token.is_any(ACTION_WORDS) || token.is_any("( )");
-    if !tokens.iter().all(is_allowed) {
+    let printed = print(&tokens);
+    let keywords = clauses::without_column_lists(tokens)?;
+    // Other words could add a second action to the ALTER TABLE.
+    if !keywords.iter().all(|token| token.is_any(ACTION_WORDS)) {
         return Err(Rejection::Syntax);
     }
-    parse_between("alter table t add foreign key (a) references p (a)", &tokens, "")?;
-    Ok(print(&tokens))
+    parse_between("alter table t add foreign key (a) references p (a)", &keywords, "")?;
+    Ok(printed)
 }
 
 /// A *prerequisite* of the tables: a statement that creates a sequence, or that creates or alters
