@@ -106,7 +106,8 @@ impl Replayer<'_> {
         let (mut transaction, mut uses_tables) = (TransactionSample::default(), false);
         for statement in calls {
             let outcome = self.replay_call(statement, run)?;
-            // The report ignores a call that is not understood, and no shard sees one without tables.
+            // The report ignores a call that is not understood, and no shard sees one that uses
+            // no table.
             let template = self.templates[statement.template].as_ref();
             let Some(PlannedTemplate { shape, plan }) = template else { continue };
             if shape.accesses.is_empty() {

@@ -190,7 +190,8 @@ fn changes(check: &StatementCheck) -> Option<String> {
         let need = if change.is_required() { "required" } else { "for this run only" };
         let description = match change {
             Change::MissingKey => {
-                "the shard key was added, without which the row is refused or stored under a NULL key"
+                "the shard key was added, without which the row is refused or stored under a NULL \
+                 key"
             }
             Change::ConflictTarget => "the shard key was added to the conflict target",
             Change::DefaultKey => "the shard key got a known value in place of its default",

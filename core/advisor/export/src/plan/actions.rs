@@ -150,7 +150,8 @@ impl ForeignKey<'_> {
             remaining.report(
                 |clause| clause.is_any(&[DELETE_SET_DEFAULT]),
                 "The default can only refer to a parent with the row's own shard key.",
-                "Keep the action. The delete fails unless the default is NULL or has such a parent.",
+                "Keep the action. The delete fails unless the default is NULL or has such a \
+                 parent.",
             );
         }
     }
@@ -205,12 +206,14 @@ impl Remaining {
         self.remove(
             |clause| clause.is_any(&["DEFERRABLE", "INITIALLY DEFERRED"]),
             "InnoDB checks a foreign key as each row is written.",
-            "Keep the foreign key without this clause. The application must write the parent first.",
+            "Keep the foreign key without this clause. The application must write the parent \
+             first.",
         );
         self.remove(
             |clause| clause.is_any(&["MATCH FULL"]),
             "InnoDB accepts a reference in which only some columns are NULL.",
-            "Keep the foreign key without this clause. The application must refuse such references.",
+            "Keep the foreign key without this clause. The application must refuse such \
+             references.",
         );
     }
 }

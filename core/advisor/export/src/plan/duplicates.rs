@@ -1,8 +1,8 @@
 //! Tells the user which duplicates a widened unique constraint lets through, and how to stop them.
 //!
 //! Adding the shard key to a unique constraint can cost anything from nothing to the whole
-//! guarantee. With the key `clinic_id`, `UNIQUE (clinic_id, email)` still prevents duplicates within
-//! a clinic. On `clinics` itself, whose key `id` is unique, `UNIQUE (id, slug)` can never be
+//! guarantee. With the key `clinic_id`, `UNIQUE (clinic_id, email)` still prevents duplicates
+//! within a clinic. On `clinics` itself, whose key `id` is unique, `UNIQUE (id, slug)` can never be
 //! violated, so any two clinics may have the same slug. The two look alike, so the repair must
 //! state the difference.
 
@@ -126,7 +126,8 @@ impl Widening<'_> {
         }
         format!(
             "A global index cannot enforce this constraint. To keep it, pin the table as \
-             unsharded, in the page's list of tables or with --pin {}=unsharded. Otherwise, {CLAIM}.",
+             unsharded, in the page's list of tables or with --pin {}=unsharded. Otherwise, \
+             {CLAIM}.",
             self.table.name
         )
     }
