@@ -114,7 +114,8 @@ fn is_within(report: &Report, limit: f64) -> Result<bool> {
     let scatter = scatter_among_understood * understood;
     let unknown = 1.0 - understood;
     eprintln!(
-        "{:.2} % of the calls scatter or are refused, and {:.2} % were not understood; the limit is {:.2} %",
+        "{:.2} % of the calls scatter or are refused, and {:.2} % were not understood; \
+         the limit is {:.2} %",
         scatter * 100.0,
         unknown * 100.0,
         limit * 100.0

@@ -1,8 +1,8 @@
 //! Finds a sharding design for a schema and a query log; see `docs/design/advisor.md`.
 //!
 //! Running every possible design would take too long. The advisor therefore compares designs on a
-//! cost model, which prices the routes that `shardlab_routing` finds for the target.
-//! `Advisor` drives these stages:
+//! cost model, which prices the routes that `shardlab_routing` finds for the target. `Advisor`
+//! drives these stages:
 //!
 //! - `input` reads the user's files into a schema and a workload.
 //! - `access` finds the tables, filters and joins of each statement.
@@ -11,23 +11,15 @@
 //! - `simulate` places sample rows with the target's hash, and prepares the playground's scenario.
 //! - `answer` explains the result, and `export` renders it. `saved` keeps the design in a file.
 //!
-//! The modules share these terms:
+//! `shardlab_routing` defines *template*, *call*, *shape*, *access*, *class*, *design*, *target* and
+//! the kinds of tables. The modules here share these further terms:
 //!
-//! - A *template* is a statement with parameters in place of its values, such as
-//!   `SELECT * FROM orders WHERE id = $1`. A *call* is one execution of a template.
 //! - A workload is *traced* if it comes from a log of individual calls, and so shows their values
 //!   and transactions. Counters such as `pg_stat_statements` are not traced.
-//! - A template's *shape* is the result of its analysis. The shape has one *access* for each table
-//!   reference, and its *classes* are the sets of columns and values that the statement equates.
-//! - A *design* gives each table a *placement*. An *unsharded* table lives on the first shard, a
-//!   *reference table* is copied to every shard, and any other table is hashed by a shard key.
-//! - A *backfill* adds a shard key to a table that lacks it, by copying it from the parent rows.
+//! - A design gives each table a *placement*, which the routing analysis calls a layout.
 //! - A *co-location group* is a set of shard keys that hold the same identifier, so that rows with
 //!   equal values share a shard. One such value is a *tenant*.
 //! - To *isolate* a tenant is to move its rows from their hashed shard to a server of their own.
-//! - A *scatter* is a call that goes to every shard because it does not give the shard key.
-//! - A *global index* finds the shard of a row from a column other than the shard key.
-//! - The *target* is the database product that the design is meant for.
 //! - A *pin* is the user's constraint on the placement, key or global indexes of one table.
 //! - The *finalists* are the designs that are simulated and reported. They are compared with the
 //!   *baseline*, which shards each table by the first column of its primary key.

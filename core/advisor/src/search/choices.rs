@@ -6,8 +6,8 @@
 //! often read by its unique `email`, an index on `email` replaces a scatter with a lookup, at the
 //! price of an extra write on each insert.
 //!
-//! A target without reference tables gets no such choice. One that partitions every table is treated
-//! as if each table were pinned to be sharded.
+//! A target without reference tables gets no such choice. One that partitions every table is
+//! treated as if each table were pinned to be sharded.
 //!
 //! Choices that violate a pin are listed too, but marked. The search avoids them, whereas the
 //! baseline ignores pins and may need them. The crate's documentation defines these terms.

@@ -1,10 +1,11 @@
 //! Computes the metrics that the report shows for a design.
 //!
 //! The shares of the routes come straight from the routing analysis. The other metrics are
-//! expectations over all hash functions. The model does not know on which shard a value lands, so it treats hashing as random. For
-//! example, a call that names two keys on four shards stays on one shard with probability 1/4. Skew
-//! is estimated by summing the rows or calls of each key value, and then taking the larger of two
-//! effects: the random imbalance of hashing, and the heaviest load that cannot be split.
+//! expectations over all hash functions. The model does not know on which shard a value lands, so
+//! it treats hashing as random. For example, a call that names two keys on four shards stays on one
+//! shard with probability 1/4. Skew is estimated by summing the rows or calls of each key value,
+//! and then taking the larger of two effects: the random imbalance of hashing, and the heaviest
+//! load that cannot be split.
 //!
 //! The calls that the cost model merely assumes have no part in these metrics. The parent module
 //! defines groups and states, and says how reference tables and global indexes count.

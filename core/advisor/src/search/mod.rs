@@ -38,11 +38,11 @@
 //!   which the workload hardly uses is still placed sensibly.
 //! - A *repair* adds an implied shard key to a statement that would otherwise scatter.
 //!
-//! A call touches the shards of its rows and those of the global indexes that it uses. Any shard can
-//! serve a read of reference tables alone, so that read is a single-shard call and adds no shard to
-//! its transaction. A write to a reference table touches every shard, but is not a scatter. The
-//! largest tenant is the key value with the largest share of all rows of sharded tables, or of all
-//! calls.
+//! A call touches the shards of its rows and those of the global indexes that it uses. Any shard
+//! can serve a read of reference tables alone, so that read is a single-shard call and adds no
+//! shard to its transaction. A write to a reference table touches every shard, but is not a
+//! scatter. The largest tenant is the key value with the largest share of all rows of sharded
+//! tables, or of all calls.
 
 mod backfill;
 mod candidate_keys;

@@ -35,7 +35,7 @@ pub(super) fn validate(tables: &[Table], options: &Options) -> Result<Vec<Pin>, 
             return Err(error(pin, "it is pinned twice"));
         }
         check(pin, &tables[position]).map_err(|reason| error(pin, &reason))?;
-        // The user may have switched targets since making the pin. The answer mentions the omission.
+        // The user may have switched targets since making the pin. The summary mentions this.
         if !options.target.can_follow(pin) {
             continue;
         }

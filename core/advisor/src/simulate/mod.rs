@@ -1,8 +1,8 @@
 //! Builds a small database and a workload that resemble the user's, under a design.
 //!
 //! The routes in the report come from the routing analysis and not from a run, because the
-//! simulated database has a planner of its own. A simulation adds one thing to the report: it places
-//! rows with the target's real hash function. Its rows and statements are also those that
+//! simulated database has a planner of its own. A simulation adds one thing to the report: it
+//! places rows with the target's real hash function. Its rows and statements are also those that
 //! `shardlab verify` sends to real servers.
 //!
 //! - `scope` selects the tables and templates that fit the limits.
