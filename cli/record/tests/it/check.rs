@@ -8,7 +8,6 @@ use shardlab_advisor::{Advisor, SavedDesign};
 use shardlab_record::{
     AcceptedFindings, Call, DesignCheck, Event, Policy, Sink, Tracker, TransactionMode, Verdict,
 };
-use shardlab_routing::Category;
 use std::num::NonZeroUsize;
 
 const SCHEMA: &str = "
