@@ -14,7 +14,8 @@ use std::{env, io, thread};
 use url::Url;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
-/// Ctrl-C reaches the command too, which may then need the proxy to drop its test database.
+/// The time that the command has to exit after a signal, before it is killed. Ctrl-C reaches the
+/// command too, which may then need the proxy to drop its test database.
 const GRACE_PERIOD: Duration = Duration::from_secs(5);
 /// These variables would bypass the proxy, or demand encryption from it.
 const REMOVED_VARIABLES: [&str; 4] =
@@ -58,8 +59,9 @@ pub(crate) fn spawn(
     command.spawn()
 }
 
-/// Returns `None` unless the URL names the upstream. A client of another server must not send its
-/// password and its statements to this one.
+/// Rewrites a URL so that it reaches the proxy without TLS. Returns `None` unless the URL names the
+/// upstream, because a client of another server must not send its password and its statements to
+/// this one.
 fn redirect(url: &str, upstream: &str, proxy: SocketAddr) -> Option<Url> {
     let mut url = Url::parse(url).ok()?;
     if format!("{}:{}", url.host()?, url.port().unwrap_or(DEFAULT_PORT)) != upstream {

@@ -6,11 +6,13 @@ use std::sync::Arc;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Event {
     Call(Call),
-    /// The calls since the previous such event form a transaction. There is at least one. Commits
-    /// and rollbacks are not told apart, because test suites roll back the work that they test.
+    /// The calls since the previous `TransactionEnd` form one transaction, which has at least one
+    /// call. Commits and rollbacks are not told apart, because test suites roll back the work that
+    /// they test.
     TransactionEnd,
     Unanalyzed(UnanalyzedReason),
-    /// The server refused a statement as invalid, or because its transaction had already failed.
+    /// The server refused a statement, for example for its syntax, for a bad value, or because its
+    /// transaction had already failed. The statement is counted, but is not a call.
     Rejected,
 }
 
@@ -33,6 +35,8 @@ pub enum UnanalyzedReason {
     Procedural,
     /// REFRESH MATERIALIZED VIEW, which runs a query that only the server has.
     ViewRefresh,
+    /// The statement or its values exceed one of the limits that bound the memory of the proxy and
+    /// the length of a recorded line.
     TooLarge,
     /// The COMMIT of a transaction that was too long to hold back, and has been recorded in parts.
     SplitTransaction,

@@ -1,7 +1,13 @@
 //! Replaces the values of calls before they are stored.
 //!
+//! A recording should not reveal the user's data, but the advisor must see which values are equal,
+//! in order to tell whether a transaction stays with one shard key. Each value therefore becomes a
+//! *pseudonym*, which is derived from a keyed hash of the value. For example, tenant 42 might
+//! become 87 in every call of one recording, and 15 in every call of the next.
+//!
 //! The advisor runs the recorded calls on a simulated database, so a pseudonym must leave its call
-//! valid. The form of a value usually suffices for that, and `Role` names the exceptions.
+//! valid. Keeping the form of the value, such as a number or a date, usually suffices for that.
+//! `Role` names the exceptions.
 
 use crate::Call;
 use crate::secrets::possible_secrets;
@@ -39,6 +45,7 @@ impl ValuePolicy {
         self.keeps_values
     }
 
+    /// Replaces each argument of `call` that may not be stored.
     pub fn apply(&self, call: &mut Call) {
         let secrets = self.keeps_values.then(|| possible_secrets(call));
         let roles = parameter_roles(&call.template);
@@ -54,7 +61,8 @@ impl ValuePolicy {
         }
     }
 
-    /// Drivers send numbers as strings, so `7` and `'7'` get the same pseudonym but for the quotes.
+    /// The pseudonym of an SQL literal, as another literal. Drivers send numbers as strings, so `7`
+    /// and `'7'` get the same pseudonym except for the quotes.
     fn replace(&self, literal: &str) -> String {
         let pseudonym = |value: &str| keyed_pseudonym(value, &|bytes| self.hasher.hash_one(bytes));
         match scan(literal).next() {

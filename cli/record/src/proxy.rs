@@ -46,10 +46,11 @@ struct Shared {
     upstream: Upstream,
     mode: TransactionMode,
     sink: Arc<dyn Sink>,
+    /// The established sessions, so that `Proxy::run` can close them when it stops.
     relays: Mutex<Vec<Weak<Relay>>>,
 }
 
-/// An established session.
+/// An established session: its two connections, and the tracker that both of its threads update.
 struct Relay {
     session: u64,
     client: TcpStream,

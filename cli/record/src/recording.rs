@@ -14,7 +14,8 @@ use std::path::Path;
 use std::sync::Mutex;
 use std::time::SystemTime;
 
-/// The advisor refuses a file with a line of twice this length.
+/// A call with a longer line is counted as unanalyzed. The limit is half of the length at which the
+/// advisor would refuse the whole file.
 const MAX_LINE_BYTES: usize = 16 << 20;
 
 /// A recording that is being written.
@@ -85,7 +86,8 @@ impl Sink for Recording {
 }
 
 impl Output {
-    /// A full disk must not break the application, so an error only ends the recording.
+    /// Appends a line. A full disk must not break the application, so an error only ends the
+    /// recording.
     fn write(&mut self, line: &[u8]) {
         if let Some(Err(error)) = self.file.as_mut().map(|file| file.write_all(line)) {
             let warning = "recording has stopped, but statements are still forwarded";

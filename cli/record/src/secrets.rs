@@ -15,7 +15,7 @@ use crate::Call;
 use shardlab_sql::parse::scanner::{Class, Scanner, Syntax, Token, scan};
 use std::collections::BTreeSet;
 
-/// These hint at a credential anywhere in a name or a value.
+/// Fragments that hint at a credential wherever they occur in a name or a value.
 const HINT_FRAGMENTS: [&str; 16] = [
     "@tcp(",
     "api_key",
@@ -34,7 +34,7 @@ const HINT_FRAGMENTS: [&str; 16] = [
     "secret",
     "token",
 ];
-/// These do so only as whole words, unlike in `passenger`.
+/// Hints that count only as whole words, so that `user_pass` is suspect but `passenger` is not.
 const HINT_WORDS: [&str; 6] = ["bearer", "dsn", "otp", "pass", "pin", "pw"];
 
 /// The columns that identify a row or a tenant, besides those that are named like an ID.
@@ -42,22 +42,23 @@ const NATURAL_KEYS: [&str; 5] = ["email", "slug", "tenant", "username", "uuid"];
 
 /// Whether each of the call's arguments may be a secret.
 pub(crate) fn possible_secrets(call: &Call) -> Vec<bool> {
-    let is_telling: Vec<bool> =
-        call.arguments.iter().map(|literal| is_telling_value(literal)).collect();
-    if !has_hint(without_output_columns(&call.template)) && !is_telling.contains(&true) {
-        return is_telling;
+    let is_suspect_value: Vec<bool> =
+        call.arguments.iter().map(|literal| looks_like_secret(literal)).collect();
+    if !has_hint(without_output_columns(&call.template)) && !is_suspect_value.contains(&true) {
+        return is_suspect_value;
     }
     let ids = id_parameters(&call.template);
     let is_id = |position: usize| ids.contains(format!("${}", position + 1).as_str());
-    is_telling
+    is_suspect_value
         .iter()
         .enumerate()
-        .map(|(position, &is_telling)| is_telling || !is_id(position))
+        .map(|(position, &is_suspect_value)| is_suspect_value || !is_id(position))
         .collect()
 }
 
-/// Looks at the text that a literal spells, since escapes and `bytea` would hide a hint.
-fn is_telling_value(literal: &str) -> bool {
+/// Whether a literal hints at a credential by itself, whatever its statement is. The literal is
+/// decoded first, since escapes and `bytea` would hide a hint.
+fn looks_like_secret(literal: &str) -> bool {
     let string = scan(literal).next().filter(|token| token.class == Class::Text);
     let Some(value) = string.map(|token| token.value(Syntax::Postgres)) else { return false };
     let text = decode_bytea(&value).unwrap_or(value);

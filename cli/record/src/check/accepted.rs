@@ -38,7 +38,7 @@ pub struct AcceptedFindings {
 }
 
 impl AcceptedFindings {
-    /// If two lines name one finding, the later one counts.
+    /// Parses the text of the file. If two lines name the same finding, the later one counts.
     pub fn parse(text: &str) -> Result<Self, String> {
         let mut by_id = BTreeMap::new();
         for (line, line_number) in text.lines().zip(1..) {

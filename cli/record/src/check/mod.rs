@@ -43,7 +43,7 @@ enum Request {
     Report { reply: Sender<Observed> },
 }
 
-/// The state of that thread.
+/// The state of the analysis thread.
 struct Analysis {
     design: RoutedDesign,
     observed: Observed,
@@ -52,7 +52,7 @@ struct Analysis {
     shapes: ShapeCache,
 }
 
-/// The results of a run, before a policy has judged them.
+/// The results of a run, before a `Policy` is applied to them.
 #[derive(Clone, Default)]
 struct Observed {
     tally: Tally,
@@ -71,7 +71,8 @@ struct ShapeCache {
 }
 
 impl DesignCheck {
-    /// Fails if the design is inconsistent. The error may quote names from it.
+    /// Starts the analysis thread. Fails if the design is inconsistent, with an error that may
+    /// quote names from the design.
     pub fn start(saved: SavedDesign) -> Result<Self, String> {
         // The thread must prepare its own copy, so this one serves only to find errors.
         let target = saved.clone().into_routed()?.router().abilities.name;
@@ -81,7 +82,8 @@ impl DesignCheck {
         Ok(Self { target, requests })
     }
 
-    /// Judges the traffic so far. Stopping the proxy ends the transactions that are still open.
+    /// Applies `policy` to the traffic so far. Call this after the proxy has stopped, because a
+    /// transaction is counted only when it ends, and stopping ends those that are still open.
     #[must_use]
     pub fn verdict(&self, policy: Policy) -> Verdict {
         let (reply, response) = mpsc::channel();
@@ -159,7 +161,9 @@ impl Observed {
         self.tally.add_failure(Category::NotAnalyzed, reason.description(), explanation);
     }
 
-    /// Whether a finding stands for any number of different statements, as `COPY` does.
+    /// Whether a finding is *collective*, which means that it stands for any number of different
+    /// statements. For example, all COPY statements form one finding, because their texts are not
+    /// kept.
     fn is_collective(&self, finding: &Entry) -> bool {
         finding.is_overflow()
             || self.unanalyzed.iter().any(|reason| reason.description() == finding.text)
@@ -167,6 +171,8 @@ impl Observed {
 }
 
 impl ShapeCache {
+    /// Returns the shape of a template, and analyzes the template if it is new. A full cache is
+    /// emptied, which bounds its memory without tracking when each entry was last used.
     fn get(&mut self, schema: &Schema, template: &str) -> &Result<Shape, String> {
         if !self.by_template.contains_key(template) {
             if self.template_bytes > MAX_CACHED_TEMPLATE_BYTES {

@@ -23,13 +23,14 @@ pub struct Policy {
     pub accepted: AcceptedFindings,
 }
 
-/// A judged run. `Display` formats its report.
+/// The decision whether a run has passed under a policy. `Display` formats its report.
 pub struct Verdict {
     target: &'static str,
     observed: Observed,
     policy: Policy,
 }
 
+/// An entry of the report, with the ID by which the file of `--accept` names it.
 #[derive(Clone, Copy)]
 struct Finding<'v> {
     id: FindingId,
@@ -69,7 +70,8 @@ impl Verdict {
         fatal.filter(|finding| !self.is_accepted(*finding)).collect()
     }
 
-    /// A collective finding needs a limit, since its line would otherwise accept new statements.
+    /// Whether the file of `--accept` tolerates a finding. A collective finding, such as `COPY`,
+    /// needs a limit on its calls, since its line would otherwise accept new statements too.
     fn is_accepted(&self, Finding { id, entry }: Finding<'_>) -> bool {
         self.policy.accepted.by_id.get(&id).is_some_and(|acceptance| match acceptance.max_calls {
             Some(max_calls) => entry.calls <= max_calls,
@@ -77,7 +79,8 @@ impl Verdict {
         })
     }
 
-    /// An unused line does not fail the run, which may have covered only a part of the tests.
+    /// Lists the lines of the `--accept` file that matched no finding. They do not fail the run,
+    /// which may have covered only a part of the tests.
     fn write_unused_acceptances(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
         let found: BTreeSet<FindingId> = self.findings().map(|finding| finding.id).collect();
         let unused = self.policy.accepted.by_id.iter().filter(|(id, _)| !found.contains(id));

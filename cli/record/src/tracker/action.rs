@@ -32,7 +32,7 @@ pub(super) enum Action {
         name: String,
         query: String,
     },
-    /// The arguments are expressions.
+    /// SQL's EXECUTE, whose arguments may be any expressions and not only literals.
     Execute {
         name: String,
         arguments: Vec<String>,
@@ -139,7 +139,9 @@ fn as_operand(argument: &str) -> String {
     }
 }
 
-/// The arguments of a call, whose `$n` are found in `parameters`. Returns `None` if one is missing.
+/// The arguments of a call, one for each slot of its template. A slot is either a literal from the
+/// text or a `$n`, whose value Bind has supplied in `parameters`. Returns `None` if such a value is
+/// missing.
 pub(super) fn arguments(slots: &[Slot], parameters: &[String]) -> Option<Vec<String>> {
     let argument = |slot: &Slot| match slot {
         Slot::Literal(literal) => Some(literal.clone()),

@@ -1,5 +1,10 @@
 //! Turns the bytes of one connection into events.
 //!
+//! In PostgreSQL's *simple* protocol, a client sends the text of its statements in one Query
+//! message. In the *extended* protocol, it sends Parse, Bind and Execute for each statement, and
+//! need not wait for the responses. Such a *pipeline* ends with Sync. The server answers both Query
+//! and Sync with a final `ReadyForQuery`.
+//!
 //! A request alone does not show what happens. The server may refuse it, and after an error it
 //! skips the rest of a pipeline. The tracker therefore only queues each request, and interprets it
 //! once the server has answered. The server answers in order, so a response always belongs to the
@@ -57,7 +62,8 @@ enum Phase {
     Answered,
     /// An extended query has failed, and the server discards requests up to the next Sync.
     SkippingToSync,
-    /// The queue has been abandoned.
+    /// Responses can no longer be matched to requests, so the queue has been discarded for the rest
+    /// of the connection.
     Lost,
 }
 
@@ -69,6 +75,7 @@ pub struct Tracker {
     queue: VecDeque<Message>,
     queued_bytes: usize,
     phase: Phase,
+    /// Whether the oldest request has started a `COPY FROM STDIN` that has not ended yet.
     is_copying_in: bool,
     session: Session,
 }
@@ -154,6 +161,7 @@ impl Tracker {
         Ok(message)
     }
 
+    /// Matches a response with the oldest request. Fails if the two cannot belong together.
     fn apply_response(&mut self, message: &Message) -> Result<(), OutOfStep> {
         if self.phase == Phase::Lost {
             if matches!(message.tag, COMMAND_COMPLETE | ERROR) {
@@ -219,8 +227,9 @@ impl Tracker {
         Ok(())
     }
 
-    /// Drivers send Sync after Execute before they know that it starts a COPY. The server ignores
-    /// Sync during `COPY FROM STDIN`, so these requests will get no response.
+    /// Removes the requests that belong to a finished `COPY FROM STDIN`. Drivers send Sync after
+    /// Execute before they know that it starts a COPY. The server ignores Sync during the COPY, so
+    /// these requests will get no response.
     fn finish_copy(&mut self) -> Result<(), OutOfStep> {
         if std::mem::take(&mut self.is_copying_in) {
             while self.queue.get(1).is_some_and(|next| next.tag == SYNC) {
@@ -251,6 +260,7 @@ impl Tracker {
         Ok(())
     }
 
+    /// Handles `ReadyForQuery`, whose `status` says whether the session is still within a block.
     fn on_ready(&mut self, oldest: Option<u8>, status: u8) -> Result<(), OutOfStep> {
         const IDLE: u8 = b'I';
         if self.phase == Phase::SkippingToSync {
@@ -266,6 +276,7 @@ impl Tracker {
     }
 }
 
+/// The number of bytes to keep of a request. Nothing is kept of a password or of COPY data.
 fn request_body_limit(tag: u8) -> usize {
     match tag {
         BIND | CLOSE | DESCRIBE | EXECUTE | PARSE | QUERY => MAX_MESSAGE_BYTES,

@@ -1,9 +1,13 @@
 //! Detects the texts in which the scanner may disagree with the server about where strings end.
 //!
-//! Such a disagreement would turn the words of a value into names, which are stored. It arises from
-//! backslashes. With `standard_conforming_strings` off, a backslash escapes a quote, and the server
-//! reports a change of that setting only at the end of a pipeline. In Shift JIS, the same byte can
-//! also be a part of a character.
+//! Values are replaced with pseudonyms, but names are stored as they are. If the scanner ended a
+//! string too early, it would take the rest of the value for names, and the recording would reveal
+//! it.
+//!
+//! The disagreement arises from backslashes. With `standard_conforming_strings` off, a backslash
+//! escapes a quote, and the server reports a change of that setting only at the end of a pipeline.
+//! The proxy therefore cannot always know which rule applies. In Shift JIS, the byte of a backslash
+//! can also be a part of another character.
 //!
 //! The server has accepted the text, so its own reading has no open quote and no backslash outside
 //! a string. A text is trusted if the scanner's reading is like that, and the reading with escapes
@@ -13,6 +17,8 @@
 
 use shardlab_sql::parse::scanner::{Class, Syntax, Token, scan};
 
+/// Whether the text must be left unanalyzed, because the server may have read its strings
+/// differently.
 pub(super) fn may_be_misread(sql: &str) -> bool {
     if !sql.contains(['\\', '`']) {
         return false;
@@ -23,7 +29,9 @@ pub(super) fn may_be_misread(sql: &str) -> bool {
         || (depends_on_escapes() && is_possible_with_escapes(sql))
 }
 
-/// A backtick quotes a name for the scanner, but is an operator for the server.
+/// Whether the server cannot have read this token in a text that it accepted: an open quote, a
+/// backslash outside a string, or a name in backticks. A backtick quotes a name for the scanner,
+/// but is an operator for the server.
 fn is_impossible(token: &Token<'_>) -> bool {
     token.class == Class::Unterminated || token.text.starts_with(['\\', '`'])
 }
@@ -39,6 +47,7 @@ fn has_escaped_quote(string: &str) -> bool {
     string.split('\'').any(|part| (part.len() - part.trim_end_matches('\\').len()) % 2 == 1)
 }
 
+/// Whether the server could have accepted the text while treating backslashes as escapes.
 fn is_possible_with_escapes(sql: &str) -> bool {
     let mut tokens = scan(sql);
     while let Some(mut token) = tokens.next() {

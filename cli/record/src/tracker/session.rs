@@ -1,8 +1,9 @@
 //! Mirrors the server's state for one connection: its prepared statements and its portals.
 //!
-//! In the extended protocol, a statement's text arrives in Parse, its values in Bind, and the order
-//! to run it in Execute. The first makes a *prepared statement* and the second a *portal*. This
-//! module keeps both, to put a call together when the server reports the result of Execute.
+//! In the extended protocol, a statement's text arrives in Parse, its values in Bind, and the
+//! command to run it in Execute. Parse creates a *prepared statement*, and Bind creates a *portal*,
+//! which is a prepared statement together with its values. This module keeps both, to put a call
+//! together when the server reports the result of Execute.
 //!
 //! A client can fetch a portal's rows with several Execute messages. The first one removes the
 //! portal here, so the query counts once. Likewise, DECLARE counts as a call and FETCH does not.
@@ -19,8 +20,9 @@ use crate::{Event, UnanalyzedReason};
 use shardlab_server::grouping::{TransactionMode, Transactions};
 use std::sync::Arc;
 
-/// The SQLSTATE classes of errors that befall valid statements: constraint violations, deadlocks
-/// and serialization failures, unavailable locks, cancellations and raised exceptions.
+/// The SQLSTATE classes of errors that a valid statement can meet while it runs: constraint
+/// violations (23), deadlocks and serialization failures (40), unavailable locks (55),
+/// cancellations (57) and raised exceptions (P0).
 const RUNTIME_ERROR_CLASSES: [&[u8]; 5] = [b"23", b"40", b"55", b"57", b"P0"];
 /// In Close and Describe, this marks the name of a statement and not of a portal.
 const STATEMENT_KIND: u8 = b'S';
@@ -32,7 +34,8 @@ pub(super) enum Outcome<'m> {
     Succeeded { command_tag: &'m [u8] },
     /// The statement ran and failed, so it still counts as a call.
     Failed,
-    /// The statement is not recorded. After a mistake in quoting, its words may even be values.
+    /// The statement failed with any other error. Its text is not recorded, because after a mistake
+    /// in quoting, words that look like names may be parts of a value.
     Rejected,
 }
 
@@ -63,6 +66,7 @@ impl Portal {
     }
 }
 
+/// The tracker's copy of the server's state for one connection, with the events that it has caused.
 pub(super) struct Session {
     statements: NameTable<PreparedStatement>,
     /// The portals that have not been executed yet.
@@ -90,6 +94,7 @@ impl Session {
         &mut self.transactions.sink.events
     }
 
+    /// Counts a statement as unanalyzed.
     pub(super) fn skip(&mut self, reason: UnanalyzedReason) {
         self.events().push(Event::Unanalyzed(reason));
     }
@@ -100,6 +105,8 @@ impl Session {
         }
     }
 
+    /// Adopts the server's own account of whether a block is open. This also ends the transaction
+    /// of statements that ran outside a block, and the portals, which do not outlive a transaction.
     pub(super) fn on_ready(&mut self, is_in_block: bool) {
         if is_in_block {
             self.transactions.begin();
@@ -212,8 +219,8 @@ impl Session {
             .ok_or(UnanalyzedReason::Unreadable)
     }
 
-    /// Parse and SQL's PREPARE share one set of names. A statement for which there is no room is
-    /// counted as unanalyzed whenever it runs.
+    /// Stores a prepared statement. Parse and SQL's PREPARE share one set of names. A statement for
+    /// which there is no room is counted as unanalyzed whenever it runs.
     fn prepare(&mut self, name: &[u8], sql: Result<String, UnanalyzedReason>, type_oids: Vec<u32>) {
         let action = match &sql {
             Ok(sql) => Action::of(sql),
@@ -225,6 +232,8 @@ impl Session {
         self.statements.insert(name, statement, bytes);
     }
 
+    /// Records a statement that has ended. A statement that failed can still be a call, but only a
+    /// successful one changes the prepared statements or the savepoints.
     fn apply(&mut self, action: &Action, parameters: &[String], outcome: Outcome<'_>) {
         if matches!(outcome, Outcome::Rejected) {
             return self.events().push(Event::Rejected);
@@ -280,6 +289,7 @@ impl Session {
     fn update_transaction(&mut self, action: &Action, command_tag: &[u8]) {
         let is_commit = matches!(command_tag, b"COMMIT" | b"PREPARE TRANSACTION");
         match action {
+            // COMMIT AND CHAIN and ROLLBACK AND CHAIN end one block and start the next.
             Action::Begin if is_commit || command_tag == b"ROLLBACK" => {
                 self.transactions.end(is_commit);
                 self.transactions.begin();

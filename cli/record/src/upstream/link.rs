@@ -11,6 +11,8 @@ use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::sync::{Arc, Mutex};
 
+/// A socket to the server, with its TLS state if it is encrypted.
+///
 /// Invariant: at most one thread reads and at most one writes, which keeps TLS records in order.
 pub(crate) struct Link {
     socket: TcpStream,

@@ -43,7 +43,7 @@ pub enum UpstreamError {
     Connect { address: String, reason: io::Error },
 }
 
-/// The address of the server, and the way to reach it.
+/// The address and the TLS settings of the user's server.
 pub struct Upstream {
     settings: Settings,
     tls: Arc<ClientConfig>,
@@ -138,7 +138,8 @@ impl Upstream {
         }
     }
 
-    /// Connects without a session, so that `pg_hba.conf` does not apply.
+    /// Connects for a probe or a cancel request. Neither starts a session, so `pg_hba.conf` does
+    /// not apply, and only a failure of TLS calls for a second attempt.
     fn connect_for_one_message(&self) -> io::Result<Link> {
         match self.settings.ssl_mode {
             SslMode::Disable | SslMode::Allow => self.connect(Encryption::Off),

@@ -16,6 +16,7 @@ use rustls::{
 };
 use std::sync::Arc;
 
+/// Replaces the verifier of rustls, which always checks both the certificate's chain and its name.
 #[derive(Debug)]
 struct Verifier {
     /// Empty if the certificate is not checked.

@@ -32,6 +32,7 @@ pub(super) enum Roots {
     System,
 }
 
+/// The connection settings, from the URL and the environment.
 pub(super) struct Settings {
     /// A name or an IP address, without brackets.
     pub(super) host: String,
@@ -73,6 +74,7 @@ impl Settings {
     }
 }
 
+/// Refuses a parameter of the URL that the proxy can neither honor nor safely ignore.
 fn check_parameter(name: &str, value: &str) -> Result<(), String> {
     let problem = match (name, value) {
         ("sslmode" | "sslrootcert", _) => return Ok(()),
