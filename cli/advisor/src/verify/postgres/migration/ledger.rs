@@ -3,6 +3,10 @@
 //! Every row belongs to one writer, which alone changes it and its entry. The entry is therefore
 //! exact, whatever the order in which the writers' transactions commit. The audit compares
 //! multisets, because a table without a primary key may hold equal rows.
+//!
+//! For example, suppose that a writer has changed the row `(7, 'old')` to `(7, 'new')`, and that
+//! the target has missed the update. The audit then finds two wrong rows: one that is missing, and
+//! one that should not be there.
 
 use super::statements::TableWrites;
 use crate::Result;
@@ -21,7 +25,7 @@ pub(super) type Image = Vec<Cell>;
 pub(super) struct Entry {
     pub image: Image,
     pub is_deleted: bool,
-    /// Whether another row may refer to this one.
+    /// Whether another row referred to this one at the start. Such a row is never deleted.
     pub is_referenced: bool,
 }
 
@@ -50,13 +54,16 @@ impl Ledger {
         Ok(ledger)
     }
 
+    /// Adds a table, and divides its rows among the writers.
     fn add(&mut self, writes: TableWrites, entries: Vec<Entry>) {
         let position = self.tables.len();
         for share in &mut self.shares {
             share.push(Vec::new());
         }
         for (number, entry) in entries.into_iter().enumerate() {
-            // Without a primary key, rows may become equal. Only a single writer could notice.
+            // Without a primary key, an update may make two rows equal, and a later write would
+            // then change both. One writer gets the whole table, so that it can detect and avoid
+            // such rows.
             let writer = if writes.primary_key.is_empty() { position } else { number };
             self.shares[writer % WRITERS][position].push(entry);
         }

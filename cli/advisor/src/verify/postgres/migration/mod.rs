@@ -1,9 +1,16 @@
 //! `shardlab verify --migrate`: rehearses the exported migration on real servers, under writes.
 //!
+//! The migration moves a database from one server, the *source*, to the shards behind a
+//! coordinator, the *target*. It copies the rows in the background and follows later changes by
+//! logical replication. The step `switch` then makes the source read-only, waits for the shards to
+//! catch up, and lets the target take writes. `go-back` does the reverse. Either is a *handover*,
+//! and the mechanism that makes a side refuse writes is its *fence*.
+//!
 //! A migration that works on an idle database can still lose the writes that arrive at the wrong
 //! moment. The rehearsal therefore runs the exported `migrate.sh`, unchanged, while several
-//! `writers` insert, update and delete rows of the user's tables. `script` kills each step a few
-//! times before it lets it finish, and then runs it once more.
+//! `writers` insert, update and delete rows of the user's tables. `source` loads those tables, and
+//! `statements` builds the writes. `script` kills each step a few times before it lets it finish,
+//! and then runs it once more.
 //!
 //! The scripts' own checksums are under test, so the rehearsal does not rely on them. The writers
 //! keep a `ledger` of what the rows must be after their acknowledged writes. The ledger is audited
@@ -34,7 +41,7 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-/// The writers continue for this long after a handover, so that the new side gets its share.
+/// The writers continue for this long after a handover, so that the new side takes some writes too.
 const SETTLING_TIME: Duration = Duration::from_secs(2);
 
 /// One of the two databases to which the application can write.
@@ -57,7 +64,8 @@ impl Sides {
     }
 }
 
-/// Steps that run under writes, and the side that must have all writes afterwards.
+/// One direction of the rehearsal: the steps of `migrate.sh` that move the writes from `origin` to
+/// `destination`. Its result is a `Phase`.
 struct Leg {
     name: &'static str,
     steps: &'static [&'static str],
@@ -80,6 +88,7 @@ const LEGS: [Leg; 2] = [
     },
 ];
 
+/// Exports the design, and rehearses its migration with the PostgreSQL programs in `bin_dir`.
 /// `edit_files` lets tests plant a bug in the exported files.
 pub(in crate::verify) fn rehearse(
     experiment: &Experiment<'_>,
@@ -151,6 +160,8 @@ fn server_settings(shards: usize) -> Vec<String> {
 }
 
 impl Leg {
+    /// Runs the steps under writes until one fails, and then audits the side that should have all
+    /// writes.
     fn run(&self, script: &mut Script, ledger: &mut Ledger, sides: &Sides) -> Result<Phase> {
         let run_steps = || -> Result<Vec<StepRun>> {
             let mut runs = Vec::new();

@@ -5,7 +5,7 @@ use shardlab_base::number::pluralize;
 use std::fmt;
 use std::time::Instant;
 
-/// The longest time for which a write may have to wait.
+/// A write that waits this long fails the rehearsal.
 const MAX_WAIT_MS: u64 = 2_000;
 
 /// The observations of one rehearsal.
@@ -22,7 +22,8 @@ pub struct MigrationReport {
     pub passed: bool,
 }
 
-/// The steps up to a handover, and the audit after them.
+/// The result of one direction of the migration: its steps, the writes during them, and the audit
+/// afterwards.
 #[derive(Debug, Serialize)]
 pub struct Phase {
     pub name: String,
@@ -52,7 +53,7 @@ pub struct StepRun {
     pub(super) ended: Instant,
 }
 
-/// The writes that one side acknowledged, and those that it refused for a reason of the schema.
+/// The writes that one side acknowledged or refused.
 #[derive(Clone, Copy, Debug, Default, Serialize)]
 pub struct WriteCounts {
     pub inserts: u64,
@@ -60,6 +61,8 @@ pub struct WriteCounts {
     /// Updates of a shard key or a foreign key.
     pub key_updates: u64,
     pub deletes: u64,
+    /// Writes that failed with an error other than that of a read-only side, for example because a
+    /// generated value broke a constraint. They do not fail the rehearsal.
     pub refused: u64,
 }
 

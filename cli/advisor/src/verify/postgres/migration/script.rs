@@ -55,7 +55,8 @@ impl Script {
         Ok(Self { directory, path, databases })
     }
 
-    /// Interrupts a step several times, completes it, and then repeats it.
+    /// Interrupts a step several times, completes it, and then repeats it, to check that running a
+    /// finished step again does no harm. A step with few parts is interrupted less often.
     pub(super) fn rehearse(&mut self, step: &str) -> Result<StepRun> {
         let mut run = StepRun::start(step);
         let interrupted = (1..=INTERRUPTIONS_PER_STEP).map(Some);
@@ -72,7 +73,8 @@ impl Script {
         Ok(run)
     }
 
-    /// Runs a step, and kills it once it has printed `last_line` lines.
+    /// Runs a step. With `last_line`, the step is killed once it has printed that many lines of
+    /// progress.
     fn run(&mut self, step: &str, last_line: Option<usize>) -> Result<Ending> {
         let (reader, writer) = io::pipe()?;
         let mut command = self.command(step);
@@ -124,7 +126,8 @@ fn kill_group(shell: &Mutex<std::process::Child>) {
     }
 }
 
-/// The host is a directory, so every byte of it is percent-encoded.
+/// The connection URI of a database. Its host is the directory of a Unix socket, so every byte of
+/// the host is percent-encoded.
 fn uri(Endpoint { host, port, database, user, .. }: &Endpoint) -> String {
     let host: String = host.bytes().map(|byte| String::from("%") + &hexadecimal(&[byte])).collect();
     format!("postgresql://{user}@{host}:{port}/{database}")

@@ -12,7 +12,7 @@ use shardlab_advisor::export::quote::identifier;
 use shardlab_advisor::model::{Relation, Schema};
 use shardlab_base::number::pluralize;
 
-/// Returns notes on the rows that were left out.
+/// Creates the tables and loads their rows. Returns a note if any rows were left out.
 pub(super) fn load(source: &mut Database, experiment: &Experiment<'_>) -> Result<Vec<String>> {
     let schema = &experiment.advisor.input.schema;
     let setup = unsharded_setup(schema);

@@ -26,10 +26,13 @@ pub(super) struct TableWrites {
     pub donors: Vec<Image>,
     /// Groups of columns that an update can set without affecting where the row belongs.
     pub plain_updates: Vec<Vec<usize>>,
-    /// Foreign keys and shard keys. The target refuses to move a row, so they run on the source.
+    /// Groups of columns that form a foreign key or the shard key. The target refuses to move a row
+    /// to another shard, so these are updated only on the source.
     pub key_updates: Vec<Vec<usize>>,
-    /// The column that an insert leaves to its sequence, and the values that it has drawn.
+    /// The column that an insert leaves to its sequence.
     pub serial: Option<usize>,
+    /// The values that the inserts of all writers have drawn from the sequence. A repeated value
+    /// shows that a handover has not carried the sequence over.
     pub drawn_ids: Mutex<HashSet<Cell>>,
     backfill: Option<InheritedKey>,
 }
@@ -70,8 +73,9 @@ impl TableWrites {
         };
         writes.primary_key = writes.positions(table.primary_key()).unwrap_or_default();
         writes.choose_updates(table, placement, relations);
-        // A new shard key would move the row's other unique values between shards, which can stop
-        // the way back, as the runbook explains.
+        // A row that is inserted again with a new serial shard key may land on another shard, and
+        // take its other unique values along. That can stop the replication back to the source, as
+        // the runbook explains, so such a row keeps its old key.
         let unique_indexes = table.indexes.iter().filter(|index| index.is_unique).count();
         let serial = table.columns.iter().find(|column| {
             column.is_serial && (unique_indexes <= 1 || !placement.key.contains(&column.name))
@@ -89,6 +93,9 @@ impl TableWrites {
         names.iter().map(|name| self.position(name)).collect()
     }
 
+    /// Fills `plain_updates` and `key_updates`. Unique and referenced columns are never updated. A
+    /// key is updated as a whole, and only if it shares no column with another key, which the new
+    /// values might violate.
     fn choose_updates(&mut self, table: &Table, placement: &TableDesign, relations: &[&Relation]) {
         let mut fixed = BTreeSet::new();
         for index in table.indexes.iter().filter(|index| index.is_unique) {
@@ -107,11 +114,14 @@ impl TableWrites {
             }
         }
         keys.extend(self.positions(&placement.key).filter(|key| !key.is_empty()));
-        let keys_with = |column: &usize| keys.iter().filter(|key| key.contains(column)).count();
-        let is_free = |column: &usize, keys| !fixed.contains(column) && keys_with(column) == keys;
-        let plain = (0..self.columns.len()).filter(|column| is_free(column, 0));
+        let count_keys_with =
+            |column: &usize| keys.iter().filter(|key| key.contains(column)).count();
+        let is_updatable =
+            |column: &usize, keys| !fixed.contains(column) && count_keys_with(column) == keys;
+        let plain = (0..self.columns.len()).filter(|column| is_updatable(column, 0));
         self.plain_updates = plain.map(|column| vec![column]).collect();
-        let independent = keys.iter().filter(|key| key.iter().all(|column| is_free(column, 1)));
+        let independent =
+            keys.iter().filter(|key| key.iter().all(|column| is_updatable(column, 1)));
         self.key_updates = independent.cloned().collect();
     }
 
@@ -182,7 +192,9 @@ impl TableWrites {
         format!("DELETE FROM {name} t WHERE {condition} RETURNING {returned}")
     }
 
-    /// On the source, the application does not know of a backfilled key, and a trigger fills it.
+    /// An INSERT that brings a deleted row back. On the source, the application does not know of a
+    /// backfilled key, and a trigger fills it. On the target, the INSERT takes that key from the
+    /// parent row.
     pub(super) fn insert(&self, image: &Image, side: Side) -> String {
         let mut names = self.columns.clone();
         let mut values: Vec<_> = image.iter().map(literal).collect();

@@ -1,11 +1,12 @@
 //! The application of the rehearsal: threads that write without a break, and time each write.
 //!
 //! A writer is never told of a handover. It stays with its side until that side refuses a write as
-//! read-only, and then tries the other. This is the worst case of a client that was not redirected,
-//! and a missing fence shows as lost writes.
+//! read-only, and then tries the other. This is the worst case of a client that was not redirected.
+//! If the old side were not fenced, the writer would stay there, and its writes would show as lost.
 //!
-//! The wait of a write lasts from its first attempt until a side has answered it. The longest wait
-//! during a step is therefore an upper bound on the pause that the step has caused.
+//! The *wait* of a write lasts from its first attempt until a side has answered it with anything
+//! but the read-only error. The longest wait during a step therefore measures the pause that the
+//! step has caused. Any other error ends the wait too, and is normally just counted as a refusal.
 
 use super::ledger::{Entry, Image, Ledger};
 use super::statements::TableWrites;
@@ -23,7 +24,8 @@ const THINK_TIME: Duration = Duration::from_millis(20);
 const RETRY_BACKOFF: Duration = Duration::from_millis(5);
 /// The number of random choices after which a writer rests, if none of them allows a write.
 const MAX_CHOICES: usize = 100;
-/// Writes go to this many of a writer's rows in each table, so that rows are written repeatedly.
+/// Writes go to at most this many of a writer's rows in each table, so that rows are written
+/// repeatedly.
 const HOT_ROWS: usize = 50;
 
 /// The time that one write took, and the side that acknowledged it, if any.
@@ -118,6 +120,7 @@ struct Write {
     sql: String,
 }
 
+/// One simulated client, with a connection to each side.
 struct Writer<'a> {
     tables: &'a [TableWrites],
     /// This writer's rows, by table.
@@ -157,7 +160,8 @@ impl Writer<'_> {
                     thread::sleep(RETRY_BACKOFF);
                     continue;
                 }
-                // The row was deleted, so only a lost delete or a repeated ID can be in the way.
+                // The ledger has this row as deleted, so a conflict means that the delete was lost
+                // or that the sequence has repeated an ID.
                 Some(&SqlState::UNIQUE_VIOLATION) if write.operation == Operation::Insert => {
                     self.log.lost_writes += 1;
                 }
@@ -170,6 +174,8 @@ impl Writer<'_> {
 
     /// Enters a committed write in the ledger. `rows` are those that it returned.
     fn acknowledge(&mut self, write: &Write, rows: &[Row]) -> Result<Option<Side>> {
+        // The statement names every value of one row. If it matched no row or several, the database
+        // differs from the ledger.
         let [row] = rows else {
             self.log.lost_writes += 1;
             return Ok(None);
@@ -203,6 +209,7 @@ impl Writer<'_> {
         if *is_deleted {
             return write(Operation::Insert, writes.insert(image, self.side));
         }
+        // Without a primary key, a statement would change all equal rows at once.
         let is_twin = |other: &&Entry| !other.is_deleted && other.image == *image;
         if writes.primary_key.is_empty() && entries.iter().filter(is_twin).count() > 1 {
             return None;
