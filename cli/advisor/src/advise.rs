@@ -16,7 +16,8 @@ use std::fs;
 use std::io::{self, IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
-/// Far above the rounding error of a share, and far below any share that matters.
+/// The amount by which a share may exceed `--max-scatter`. It is far above the rounding error of a
+/// share, and far below any share that matters.
 const SHARE_TOLERANCE: f64 = 1e-12;
 
 /// The arguments of `shardlab advise`.

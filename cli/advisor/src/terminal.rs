@@ -1,4 +1,4 @@
-//! Keeps the input from commanding the terminal.
+//! Keeps terminal escape sequences in the user's files out of the output.
 //!
 //! Names and file names reach error messages and JSON. With escape sequences, they could rewrite
 //! the screen or, on some terminals, set the clipboard.

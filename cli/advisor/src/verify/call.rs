@@ -20,7 +20,8 @@ pub(super) struct PlannedCall<'a> {
 }
 
 impl<'a> PlannedCall<'a> {
-    /// `calculator` is an empty database. The error says why the call was not understood.
+    /// Plans a call, and evaluates its arguments on `calculator`, which is an empty database. The
+    /// error says why the call was not understood.
     pub(super) fn new(
         router: &Router<'_>,
         statement: &'a Statement,
@@ -40,7 +41,8 @@ impl<'a> PlannedCall<'a> {
         cast(self.arguments.get(parameter)?.as_ref()?, data_type, Dialect::Postgres).ok()
     }
 
-    /// The values of a class in their written order; `None` unless the arguments show them all.
+    /// The values that the call gives to a class of equated columns, in their written order.
+    /// Returns `None` unless the arguments show them all.
     pub(super) fn values(&self, class: usize, data_type: Type) -> Option<Vec<Value>> {
         match &self.shape.classes[class] {
             Binding::Parameter(parameter) => Some(vec![self.argument(*parameter, data_type)?]),

@@ -5,9 +5,13 @@
 //! lookup table was written exactly when the plan says so.
 //!
 //! A route is found without the arguments and the rows, so a call can depart from it for a reason
-//! that the report could not know. Each such `Exception` applies only under a condition that the
-//! call shows. For example, a scatter may be pruned if an OR gives its key in some branch, but no
-//! other scatter may.
+//! that the report could not know. Such an `Exception` normally applies only if the statement
+//! allows for it. For example, `WHERE $1 IS NULL OR tenant_id = $1` is a scatter, but the server
+//! may prune it to one shard once it knows `$1`. A scatter that neither has its key under an OR nor
+//! tests it for NULL must not be pruned.
+//!
+//! There is one gap. If no shard has used a table that the call only reads, the comparison assumes
+//! that the server has proved the result empty, and does not check that.
 
 use super::prediction::{IndexWrite, Place, Prediction, SuppliedKeys, TableShards};
 use super::{Exception, Shards};
@@ -37,7 +41,7 @@ pub(super) enum Verdict {
     Different(String),
 }
 
-/// One call with everything that is needed to judge it.
+/// The prediction and the observation of one call.
 pub(super) struct Comparison<'a> {
     /// The route that the analysis gives to the call's template.
     pub(super) route: Route,
@@ -79,6 +83,8 @@ impl Comparison<'_> {
         }
     }
 
+    /// Compares the shards on which one table was used with the predicted ones. Each known shard
+    /// must have been used, and each unknown key may explain one further shard.
     fn table_verdict(&self, table: usize) -> Verdict {
         let (unused, nowhere) = (TableShards::default(), Shards::new());
         let expected = self.prediction.tables.get(&table).unwrap_or(&unused);
@@ -97,7 +103,7 @@ impl Comparison<'_> {
         exception.map_or_else(|| self.difference(table, expected, observed), Verdict::Excepted)
     }
 
-    /// Judges a table that the plan names, but that no shard has seen. A server skips a table
+    /// Checks a table that the plan names, but that no shard has seen. A server skips a table
     /// altogether only if it has no row to write, or can prove that none matches.
     fn unused_table_verdict(&self, table: usize, expected: &TableShards) -> Verdict {
         match self.observation.changed_rows {
@@ -126,6 +132,8 @@ impl Comparison<'_> {
         ))
     }
 
+    /// Checks that a lookup table was written if the plan requires it, and only if the plan allows
+    /// it.
     fn index_verdict(&self) -> Verdict {
         let has_changed_rows = self.observation.changed_rows.is_some_and(|rows| rows > 0);
         match self.prediction.index_write {
@@ -143,6 +151,10 @@ impl Comparison<'_> {
 
     /// Checks that a statement for one shard has used only one, given that each of its tables was
     /// used where its keys hash to.
+    ///
+    /// The analysis may take two parameters for the same key, as in a query that filters two
+    /// co-located tables by `tenant_id = $1` and `tenant_id = $2`. If their values differ, two
+    /// shards are an exception and not an error.
     fn one_shard_verdict(&self) -> Verdict {
         let servers = self.observation.servers.len();
         if self.route != Route::OneShard || servers <= 1 {
@@ -191,19 +203,22 @@ mod tests {
         Observation { tables: tables.enumerate().collect(), servers, ..Observation::default() }
     }
 
-    fn judge(route: Route, prediction: &Prediction, observation: &Observation) -> Verdict {
+    fn verdict_of(route: Route, prediction: &Prediction, observation: &Observation) -> Verdict {
         let table_names = &["orders", "items"];
         Comparison { route, prediction, observation, table_names, shard_count: SHARDS }.verdict()
     }
 
     fn differs(route: Route, prediction: &Prediction, observation: &Observation) -> bool {
-        matches!(judge(route, prediction, observation), Verdict::Different(_))
+        matches!(verdict_of(route, prediction, observation), Verdict::Different(_))
     }
 
     #[test]
     fn a_key_must_reach_its_own_shard_and_no_other() {
         let prediction = predicted(&[&[1]]);
-        assert_eq!(judge(Route::OneShard, &prediction, &observed(&[&[1]])), Verdict::Confirmed);
+        assert_eq!(
+            verdict_of(Route::OneShard, &prediction, &observed(&[&[1]])),
+            Verdict::Confirmed
+        );
         assert!(differs(Route::OneShard, &prediction, &observed(&[&[2]])));
         assert!(differs(Route::OneShard, &prediction, &observed(&[&[1, 2]])));
         assert!(differs(Route::Refused, &prediction, &observed(&[&[1]])));
@@ -220,7 +235,7 @@ mod tests {
         let (mut prediction, pruned) = (predicted(&[&[0, 1, 2]]), observed(&[&[1]]));
         assert!(differs(Route::Scatter, &prediction, &pruned));
         prediction.tables.get_mut(&0).unwrap().may_narrow = Some(Exception::OptionalFilter);
-        let verdict = judge(Route::Scatter, &prediction, &pruned);
+        let verdict = verdict_of(Route::Scatter, &prediction, &pruned);
         assert_eq!(verdict, Verdict::Excepted(Exception::OptionalFilter));
     }
 
@@ -229,7 +244,7 @@ mod tests {
         let (mut prediction, both) = (predicted(&[&[0], &[1]]), observed(&[&[0], &[1]]));
         assert!(differs(Route::OneShard, &prediction, &both));
         prediction.places.insert(key(2));
-        let verdict = judge(Route::OneShard, &prediction, &both);
+        let verdict = verdict_of(Route::OneShard, &prediction, &both);
         assert_eq!(verdict, Verdict::Excepted(Exception::DifferentKeys));
         prediction.places.insert(Place::FirstShard);
         assert!(differs(Route::OneShard, &prediction, &both));
@@ -243,9 +258,9 @@ mod tests {
 
         prediction.index_write = IndexWrite::ForEachRow;
         let changing = |rows| Observation { changed_rows: Some(rows), ..observed(&[&[1]]) };
-        assert_eq!(judge(Route::IndexLookup, &prediction, &with_index), Verdict::Confirmed);
+        assert_eq!(verdict_of(Route::IndexLookup, &prediction, &with_index), Verdict::Confirmed);
         assert!(differs(Route::IndexLookup, &prediction, &changing(1)));
-        let verdict = judge(Route::IndexLookup, &prediction, &changing(0));
+        let verdict = verdict_of(Route::IndexLookup, &prediction, &changing(0));
         assert_eq!(verdict, Verdict::Excepted(Exception::NoIndexEntry));
     }
 }

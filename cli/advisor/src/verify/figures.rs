@@ -15,8 +15,9 @@ use super::replay::Replay;
 use super::{Experiment, FigureCheck, StatementCheck, Unit, transactions};
 use shardlab_routing::Route;
 
-/// The share of the calls that may need more than their route because of their logged arguments.
-/// Nothing else can make the shares of the routes differ, since they involve no chance.
+/// The tolerance for the share of a route. It allows for the calls that need more shards than their
+/// route says because of their logged arguments. Nothing else can make these shares differ, since
+/// they do not depend on the hash function.
 pub(super) const EXCEPTION_SHARE: f64 = 0.01;
 
 /// One template's part in a figure.
@@ -43,6 +44,7 @@ pub(super) fn compare(experiment: &Experiment<'_>, replay: &Replay) -> Vec<Figur
         let is_observed = checks.iter().any(|check| check.observed_routes.contains_key(&route));
         if listed.is_some() || headline.is_some() || is_observed {
             let listed = listed.unwrap_or(0.0);
+            // If the headline disagrees with the list of routes, both values are checked.
             let other = headline.filter(|share| (share - listed).abs() > f64::EPSILON);
             let shares = [listed].into_iter().chain(other);
             figures.extend(shares.filter_map(|share| route_share(route, share, checks)));
@@ -68,10 +70,12 @@ fn route_share(route: Route, reported: f64, checks: &[StatementCheck]) -> Option
     weighted_figure(route.label(), Unit::Share, reported, checks, contribution)
 }
 
-/// For a call with several keys, the report assumes random hashing and guesses the lengths of
-/// arrays. The number of shards that random keys reach has a standard deviation of less than a
-/// third of the root of the shard count, so half of that root is allowed: one shard out of four.
-/// Every other route fixes the number of shards.
+/// Compares the mean number of shards per call.
+///
+/// Most routes fix the number of shards. For a call with several keys, however, the report assumes
+/// random hashing and guesses the lengths of arrays. Among `n` shards, the number that random keys
+/// reach has a standard deviation below `sqrt(n) / 3`. Such a call therefore gets a tolerance of
+/// `sqrt(n) / 2`, which is one shard out of four.
 fn shards_per_call(reported: f64, shards: f64, checks: &[StatementCheck]) -> Option<FigureCheck> {
     let contribution = |check: &StatementCheck| {
         let has_several_keys = matches!(
@@ -88,7 +92,9 @@ fn shards_per_call(reported: f64, shards: f64, checks: &[StatementCheck]) -> Opt
     weighted_figure("Shards per call", Unit::Shards, reported, checks, contribution)
 }
 
-/// A figure that is the weighted mean of the templates' contributions.
+/// A figure that is the weighted mean of the templates' contributions. A template without an
+/// observation is subtracted from the `reported` value, as in the module's example. Returns `None`
+/// if no template has one.
 fn weighted_figure(
     name: &'static str,
     unit: Unit,

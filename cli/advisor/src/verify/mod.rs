@@ -13,9 +13,20 @@
 //! Invariant: only the routing analysis decides how a statement is routed. The simulated cluster
 //! supplies rows and the target's hash function, and its planner has no part in a prediction.
 //!
-//! `postgres` and `mongodb` drive the two targets, `replay` judges their calls, and `figures` and
-//! `transactions` sum them up. `outcome` holds the result and `text` prints it. With `--migrate`,
-//! `postgres::migration` rehearses the exported migration instead.
+//! `postgres` and `mongodb` drive the two targets, `replay` checks each of their calls, and
+//! `figures` and `transactions` sum the calls up. `outcome` holds the result and `text` prints it.
+//! With `--migrate`, `postgres::migration` rehearses the exported migration instead.
+//!
+//! These modules use the terms of `shardlab_routing`, such as *access*, *class* and *route*, and
+//! add the following:
+//!
+//! - The *sample* is the set of transactions that is replayed.
+//! - A *figure* is one of the report's metrics, such as the share of the calls that scatter.
+//! - A *lookup table* stores the entries of a global index.
+//! - An *exception* is a known reason for which a call may depart from its route, such as an
+//!   argument that is NULL. It does not fail a run by itself.
+//! - A *place* is something that is assigned to a shard as a whole, such as one key value. Two
+//!   different places share a shard only by chance.
 
 mod call;
 mod comparison;
@@ -299,7 +310,8 @@ impl<'a> Experiment<'a> {
         self.rows(table).iter().map(|rows| rows.len() as u64).collect()
     }
 
-    /// Two rows from different shards, without NULL in their keys.
+    /// Two rows from different shards, without NULL in their keys. Giving one the key of the other
+    /// tests whether a key update strands rows.
     fn distant_rows(&self, table: &Table) -> Option<[Cow<'_, Row>; 2]> {
         let has_key = |row: &Cow<'_, Row>| {
             table.sharding.columns.iter().all(|column| !row[*column].is_null())

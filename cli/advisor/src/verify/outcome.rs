@@ -91,6 +91,7 @@ pub struct TransactionCounts {
 }
 
 /// A reason for which the replay does not show the shards that a transaction would use.
+/// `description` explains each variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Omission {
@@ -109,7 +110,10 @@ pub struct Calls {
 }
 
 /// A reason for which a call may depart from its route, and which the statement's text cannot show.
-/// The variants with which a call needs more than its route come last.
+/// `description` explains each variant.
+///
+/// Invariant: the variants with which a call needs more shards than its route says come last, from
+/// `DifferentKeys` on. `is_worse_than_route` relies on that order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Exception {

@@ -24,7 +24,7 @@ pub(super) struct Prediction {
     /// because the coordinator reads its own copy.
     pub(super) tables: BTreeMap<usize, TableShards>,
     pub(super) index_write: IndexWrite,
-    /// The things that the call needs whose shards are chosen independently of each other.
+    /// The places that the call needs. Each of them gets its shard independently of the others.
     pub(super) places: BTreeSet<Place>,
     /// Whether the number of keys depends on the rows, as it does in INSERT … SELECT.
     pub(super) depends_on_rows: bool,
@@ -33,6 +33,7 @@ pub(super) struct Prediction {
 /// The shards on which a call should use one table.
 #[derive(Default)]
 pub(super) struct TableShards {
+    /// The shards that must be used, such as those to which the given keys hash.
     pub(super) known: Shards,
     /// The number of further shards that keys with unknown values may reach.
     pub(super) unknown: usize,
@@ -55,26 +56,22 @@ pub(super) enum IndexWrite {
     ForEachRow,
 }
 
-/// Something that is assigned to a shard independently of everything else.
+/// Something that is assigned to a shard as a whole, such as one key value. Different places share
+/// a shard only by chance.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Place {
+    /// The shard that holds the unsharded tables.
     FirstShard,
-    /// A key value of the tables with this number from `Router::colocation`.
-    Key {
-        group: Option<usize>,
-        value: Vec<Value>,
-    },
+    /// A key value in a group of co-located tables, which `Router::colocation` numbers.
+    Key { group: Option<usize>, value: Vec<Value> },
     /// A key that the server computes, identified by its classes and the call's arguments.
-    ComputedKey {
-        group: Option<usize>,
-        classes: Vec<usize>,
-        arguments: Vec<String>,
-    },
+    ComputedKey { group: Option<usize>, classes: Vec<usize>, arguments: Vec<String> },
     /// The entries of a global index, identified by the call's arguments.
     IndexEntry(Vec<String>),
 }
 
-/// The key values that lookups have found, by the access that they are for.
+/// The key values that lookup joins have fetched, by the position of the access that uses them.
+/// Only the replay on MongoDB has any, because it performs the joins itself.
 pub(super) type SuppliedKeys = BTreeMap<usize, Vec<Value>>;
 
 /// A prediction under construction.
@@ -85,6 +82,7 @@ struct Predictor<'a> {
     prediction: Prediction,
 }
 
+/// Predicts the shards of each table from the steps of the call's plan and from its side effects.
 pub(super) fn predict(
     experiment: &Experiment<'_>,
     call: &PlannedCall<'_>,
@@ -141,8 +139,9 @@ impl<'a> Predictor<'a> {
             (Reach::Join { keys: Keys::One, .. } | Reach::Index { keys: Keys::One, .. }, _) => {
                 self.shards_of(access).unknown += 1;
             }
-            // The rows decide on the shards. Those of a co-located access are also limited by its
-            // partner's, which the check of the whole route covers.
+            // The shards depend on the rows, so any of them is allowed. A co-located access should
+            // also stay on the shards of the table that it is joined with.
+            // `Comparison::one_shard_verdict` checks that if the route is one shard.
             _ => {
                 self.prediction.depends_on_rows |= reach != Reach::Colocated;
                 self.shards_of(access).unknown = shard_count;
@@ -150,6 +149,8 @@ impl<'a> Predictor<'a> {
         }
     }
 
+    /// Expects an access on every shard. If the statement tests the key for NULL or gives it under
+    /// an OR, the server may be able to skip some shards.
     fn add_scatter(&mut self, access: &Access) {
         let has_key = |columns: &[usize]| {
             self.key_columns(access).iter().any(|column| columns.contains(column))
@@ -165,6 +166,7 @@ impl<'a> Predictor<'a> {
         shards.may_narrow = shards.may_narrow.or(exception);
     }
 
+    /// Expects an access on the shards of the keys that the statement gives.
     fn add_given_keys(&mut self, access: &Access, count: Keys) {
         let (shape, columns) = (&self.call.shape, self.key_columns(access));
         let classes = self.router.given_classes(shape, access, columns).unwrap_or_default();
@@ -174,12 +176,16 @@ impl<'a> Predictor<'a> {
         let is_insert = access.operation == Operation::Insert;
         let constants = access.constants.iter();
         let conditions = constants.filter(|constant| columns.contains(&constant.column)).count();
+        // A listed key may go unused. An INSERT that involves other tables may produce no row for
+        // it, and a second condition on the key may rule it out.
         let may_narrow = if is_insert {
             (shape.accesses.len() > 1).then_some(Exception::NoRow)
         } else {
             (count == Keys::Several && conditions > columns.len())
                 .then_some(Exception::Contradiction)
         };
+        // If all listed keys agree in one column, as `(1, 5)` and `(1, 6)` do, PostgreSQL may fail
+        // to prune the partitions, and then asks every shard.
         let is_repeated = |part: usize| keys.windows(2).all(|pair| pair[0][part] == pair[1][part]);
         let repeats_part = !is_insert
             && count == Keys::Several
@@ -193,8 +199,9 @@ impl<'a> Predictor<'a> {
             shards.may_scatter.or(repeats_part.then_some(Exception::RepeatedKeyPart));
     }
 
-    /// The keys that the classes of a key's columns give; `None` if they cannot be hashed. Lists
-    /// are paired by position, and a single value is repeated for each of their rows.
+    /// The key values that the call gives, from one class for each column of the key. Returns
+    /// `None` if they cannot be hashed. Lists are paired by position, and a single value is
+    /// repeated. For example, the value 1 and the list `5, 6` give the keys `(1, 5)` and `(1, 6)`.
     fn key_values(&self, access: &Access, classes: &[usize]) -> Option<Vec<Vec<Value>>> {
         let table = self.hashed_table(access)?;
         let mut parts = Vec::new();
@@ -223,6 +230,8 @@ impl<'a> Predictor<'a> {
         self.prediction.places.extend(keys.into_iter().map(|value| Place::Key { group, value }));
     }
 
+    /// Allows for keys whose values are unknown here. One such key may add one shard, and several
+    /// may reach any number of shards.
     fn add_computed_key(&mut self, access: &Access, classes: Vec<usize>, count: Keys) {
         let further_shards = if count == Keys::One { 1 } else { self.shard_count() };
         self.shards_of(access).unknown += further_shards;

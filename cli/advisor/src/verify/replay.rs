@@ -1,6 +1,6 @@
 //! Replays the sample on a target, and counts the outcomes by template and by transaction.
 //!
-//! Each call is planned (`call`), run by the target, predicted (`prediction`) and judged
+//! Each call is planned (`call`), run by the target, predicted (`prediction`) and checked
 //! (`comparison`). A call that confirms its plan counts with the route that the analysis gives it.
 //! A call that differs counts with the route that was observed, and fails the run.
 //!
@@ -38,7 +38,7 @@ pub(super) struct Replay {
     pub(super) transactions: Vec<TransactionSample>,
 }
 
-/// The judgment of a call that the servers ran or refused.
+/// The result of checking a call that the servers ran or refused.
 struct Outcome {
     verdict: Verdict,
     observed_route: Route,
@@ -57,7 +57,8 @@ struct Replayer<'a> {
     statements: Vec<StatementCheck>,
 }
 
-/// Passes each call of the sample to `run`.
+/// Passes each call of the sample to `run`, which sends it to the real servers, and checks the
+/// response.
 pub(super) fn replay(
     experiment: &Experiment<'_>,
     mut run: impl FnMut(&PlannedCall<'_>) -> Result<Response>,

@@ -228,7 +228,8 @@ fn mark(agrees: bool) -> String {
     if agrees { "agrees" } else { "DIFFERS" }.into()
 }
 
-/// Also removes control characters, which the input could use to command the terminal.
+/// Collapses whitespace, and removes control characters, which could send escape sequences from the
+/// user's files to the terminal.
 fn single_line(text: &str) -> String {
     quote::single_line(text).split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -1,7 +1,7 @@
 //! Compares the share of cross-shard transactions with the replay.
 //!
 //! The shards of some calls cannot be observed, for example because the target refuses them. The
-//! transactions that remain are no random sample, so the report's share does not apply to them.
+//! transactions that remain are not a random sample, so the report's share does not apply to them.
 //! Instead, the routing analysis gives each of them its own probability of spanning shards, and the
 //! mean of these is compared with the share that did span shards.
 //!
@@ -31,7 +31,7 @@ pub(super) struct TransactionSample {
     pub(super) analysis: Transaction,
     pub(super) servers: Shards,
     pub(super) places: BTreeSet<Place>,
-    /// The reason for the first of the other calls, if there are any.
+    /// The reason why the first unobserved call was left out; `None` if every call was observed.
     pub(super) unobserved: Option<Omission>,
 }
 
@@ -144,18 +144,27 @@ pub(super) fn plan_templates<'a>(
     shapes.map(|shape| shape.as_ref().ok().map(plan)).collect()
 }
 
-/// The report draws a sample from the `logged` transactions, without replacement. The variance of
-/// its share vanishes if it has taken every transaction.
+/// The tolerance for the report's sampling. The report draws `n` of the `N` logged transactions
+/// without replacement, so a share `p` has a variance of about `p * (1 - p) * (1/n - 1/N)`. The
+/// variance vanishes if the report has taken every transaction.
 fn sampling_error(share: f64, replayed: f64, logged: f64) -> f64 {
     let sampled = replayed.min(MIN_REPORT_SAMPLE);
     let variance = share * (1.0 - share) * (1.0 / sampled - 1.0 / logged);
     DEVIATIONS * variance.max(0.0).sqrt()
 }
 
+/// The tolerance for the luck of the real hash function.
+///
 /// The report expects two keys to share a shard with some probability, but the real hash either
-/// joins them or not. Transactions with the same places are therefore one trial, whose standard
-/// deviation is at most a half. Without co-location, whole ranges of keys are placed at random, so
-/// all transactions are taken for one trial.
+/// puts them together or does not. Repeating a transaction therefore does not average the error
+/// out. For example, on four shards, 100 transfers between the same two accounts are expected to
+/// span shards 75 % of the time, but either all of them do or none does.
+///
+/// Transactions with the same places thus form one *trial* with two outcomes, whose standard
+/// deviation is at most a half. The variances of the trials add up, each weighted by the square of
+/// its share of the transactions. The error cannot exceed the sum of those shares. Without
+/// co-location, whole ranges of keys are placed at random, so all transactions that depend on the
+/// hash are taken for one trial.
 fn hashing_error(transactions: &[&TransactionSample], colocates_tables: bool) -> f64 {
     let mut trials: BTreeMap<Option<&BTreeSet<Place>>, f64> = BTreeMap::new();
     for transaction in transactions.iter().filter(|transaction| transaction.depends_on_hash()) {

@@ -53,7 +53,8 @@ impl MongoClient {
         Ok(self.try_run(database, command)??)
     }
 
-    /// The outer error is a failed connection, and the inner one the server's refusal.
+    /// Runs a command. The outer error is a failed connection, and the inner one is the server's
+    /// refusal.
     pub fn try_run(
         &mut self,
         database: &str,

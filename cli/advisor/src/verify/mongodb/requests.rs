@@ -8,9 +8,10 @@
 //! For example, `offers o JOIN bids b ON b.buyer_id = o.buyer_id WHERE o.seller_id = 7` becomes a
 //! `find` on `offers` for seller 7, and then a `find` on `bids` for the buyers of those offers.
 //!
-//! Writes are explained but not applied, so the documents stay equal to the simulator's rows.
-//! MongoDB cannot explain an insert, so each new row is explained as an upsert of its key. A write
-//! of an indexed column adds one request to the lookup collection for each old and new value.
+//! Each request is sent within MongoDB's `explain` command, whose reply names the shards that took
+//! part. An explained write is not applied, so the replay leaves the documents unchanged. MongoDB
+//! cannot explain an insert, so each new row is explained as an upsert of its key. A write of an
+//! indexed column adds one request to the lookup collection for each old and new value.
 
 use super::database::{BATCH_SIZE, documents, first_batch, strings};
 use super::documents::{ROW_NUMBER, to_bson};

@@ -52,6 +52,7 @@ impl Deployment {
         Ok(())
     }
 
+    /// Copies the rows of each table through the coordinator, which routes them to the shards.
     /// Returns notes on the constraints that had to be dropped.
     pub(super) fn load_rows(&mut self, experiment: &Experiment<'_>) -> Result<Vec<String>> {
         let schema = migrated_schema(&experiment.advisor.input.schema, experiment.design);
@@ -81,6 +82,7 @@ impl Deployment {
         Ok(())
     }
 
+    /// Creates the views, and runs the statements that the export leaves until after the load.
     /// Returns notes on the views and foreign keys that had to be left out.
     pub(super) fn finish_setup(&mut self, setup: &Setup) -> Result<Vec<String>> {
         let mut notes = Vec::new();

@@ -154,6 +154,7 @@ impl Session<'_> {
 /// Whether the number of rows that the server reports is that of the call's only write.
 fn counts_only_write(call: &PlannedCall<'_>, sql: &str) -> bool {
     let writes = call.shape.accesses.iter().filter(|access| access.operation != Operation::Read);
+    // A SELECT with a write in its WITH clause reports the rows that it returns instead.
     let is_write = |statement: &Statement| !matches!(statement, Statement::Query(_));
     writes.count() == 1
         && parse(sql, Dialect::Postgres)
