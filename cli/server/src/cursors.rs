@@ -5,8 +5,9 @@
 //! learns the columns from a Describe of the portal `c`.
 //!
 //! Here the cluster's session holds the cursors, and the connection holds the portals that Bind has
-//! created. `extended` turns to this module for a name that is not among the latter. The two share
-//! one namespace, so neither may take a name from the other.
+//! created. If a message names a portal that the connection lacks, `extended` asks this module for
+//! a cursor of that name. Cursors and portals share one namespace, so a new one must not reuse a
+//! name of either kind.
 
 use crate::connection::Connection;
 use crate::response::unsupported;

@@ -1,8 +1,8 @@
 //! Groups the calls of one session into transactions, for the report and for `shardlab record`.
 //!
 //! Normally these are the server's transactions. But a test framework wraps each test in a block
-//! that it rolls back, and turns the application's transactions into savepoints. The whole test
-//! would then look like one transaction that writes to many shards.
+//! that it rolls back, the *wrapper*, and turns the application's transactions into savepoints. The
+//! whole test would then look like one transaction that writes to many shards.
 //!
 //! `TransactionMode::Savepoints` undoes that wrapping. For example, `BEGIN; a; SAVEPOINT s; b; c;
 //! RELEASE s; d; ROLLBACK` has three transactions: `a`, `b` with `c`, and `d`. Outside a test, the
@@ -16,7 +16,8 @@
 use std::mem::take;
 use std::num::NonZeroUsize;
 
-/// A block with more held calls than this is taken to be a test's wrapper.
+/// The limit on the memory of a block's calls. A larger block is taken to be a test's wrapper, so
+/// that its calls can be passed on without waiting for its end.
 const MAX_HELD_BYTES: usize = 1 << 20;
 /// Deeper savepoints are ignored. They cannot begin a transaction of the application.
 const MAX_SAVEPOINTS: usize = 1_000;
@@ -64,7 +65,8 @@ enum Held<C> {
 
 /// The state of an open block.
 struct Block<C> {
-    /// The outermost savepoint is first. Only the last can be rolled back.
+    /// The open savepoints, with the outermost first. Invariant: only the last can be marked as
+    /// rolled back.
     savepoints: Vec<Savepoint>,
     held: Vec<Held<C>>,
     /// The size of all calls so far, including those that are no longer held.
@@ -98,6 +100,7 @@ pub struct Transactions<S: TransactionSink> {
     pub mode: TransactionMode,
     /// Always `None` in `TransactionMode::Server`, where a block needs no state.
     block: Option<Block<S::Call>>,
+    /// Whether the sink has received a call since the end of its last transaction.
     has_calls: bool,
     pub sink: S,
 }
@@ -123,7 +126,8 @@ impl<S: TransactionSink> Transactions<S> {
         }
     }
 
-    /// Notes the end of the server's transaction, if there is one.
+    /// Notes the end of the server's transaction, if there is one. With `is_commit`, the held calls
+    /// form one transaction. Otherwise the block is taken for a wrapper, and is split.
     pub fn end(&mut self, is_commit: bool) {
         let block = self.block.take().unwrap_or_else(Block::new);
         if is_commit && block.has_overflowed() {
@@ -133,6 +137,8 @@ impl<S: TransactionSink> Transactions<S> {
         self.close_transaction();
     }
 
+    /// Notes a SAVEPOINT. If the innermost savepoint has been rolled back, it is taken to be
+    /// abandoned, and the new one replaces it.
     pub fn open_savepoint(&mut self, name: &str) {
         let Some(Block { savepoints, .. }) = &mut self.block else { return };
         savepoints.pop_if(|last| last.is_rolled_back);
@@ -141,6 +147,7 @@ impl<S: TransactionSink> Transactions<S> {
         }
     }
 
+    /// Notes a RELEASE, which removes the savepoint and all those within it.
     pub fn release(&mut self, name: &str) {
         let Some(block) = &mut self.block else { return };
         let Some(position) = block.find(name) else { return };
@@ -148,6 +155,7 @@ impl<S: TransactionSink> Transactions<S> {
         self.mark_boundary();
     }
 
+    /// Notes a ROLLBACK TO, which keeps the savepoint but removes all those within it.
     pub fn roll_back_to(&mut self, name: &str) {
         let Some(block) = &mut self.block else { return };
         let Some(position) = block.find(name) else { return };

@@ -44,6 +44,7 @@ pub(crate) struct Call {
 /// Adds one connection's calls to the report.
 pub(crate) struct Recorder<'e> {
     engine: &'e RefCell<Engine>,
+    /// The calls of the current transaction.
     log: TransactionLog,
 }
 
@@ -82,6 +83,7 @@ pub(crate) fn has_route(error: &SqlError) -> bool {
     !is_in_classes(error, &REFUSAL_CLASSES) && !is_in_classes(error, &UNATTEMPTED_CLASSES)
 }
 
+/// The text with placeholders for its literals, or the unchanged text if it cannot be normalized.
 fn template(text: &str) -> String {
     normalize(text, Dialect::Postgres).unwrap_or_else(|_| text.into())
 }

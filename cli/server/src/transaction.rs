@@ -44,7 +44,7 @@ fn is_irreversible(statement: &Statement) -> bool {
 /// Whether the statement needs a block to be atomic with those that follow it.
 fn joins_implicit_block(statement: &Statement) -> bool {
     match statement {
-        // No block could undo it.
+        // A block could not undo such a statement anyway.
         _ if is_irreversible(statement) => false,
         // SET TRANSACTION configures a block, while the others open or end one themselves.
         Statement::Transaction(control) => matches!(control, Control::Set(_)),
@@ -76,8 +76,9 @@ impl Connection<'_> {
         Ok(())
     }
 
-    /// Objects to a statement that is useless outside a block, unless the client has opened one. As
-    /// in PostgreSQL, the implicit block of a pipeline does not count.
+    /// Checks a statement that is useless outside an explicit block. There, SET CONSTRAINTS gets a
+    /// warning, and DECLARE without WITH HOLD fails. As in PostgreSQL, the implicit block of a
+    /// pipeline does not count.
     pub(crate) fn check_explicit_block(&mut self, statement: &Statement) -> SqlResult<()> {
         if self.is_in_explicit_block() {
             return Ok(());
@@ -203,7 +204,8 @@ impl Connection<'_> {
         let variables = Rc::clone(self.cluster().variables(self.id));
         let constraint_modes = self.cluster().constraint_modes(self.id).clone();
         let mut result = self.control(Control::Commit).await;
-        // In a test's wrapper, the calls so far are still those of separate transactions.
+        // The client did not ask for this commit, so the block may still be a test's wrapper.
+        // Ending it as a rollback lets `grouping` split its calls into their transactions.
         self.grouping.end(/* is_commit */ false);
         if result.is_ok() {
             result = self.run_with_timeouts(statement, timeouts).await;
