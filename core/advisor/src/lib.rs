@@ -11,8 +11,8 @@
 //! - `simulate` places sample rows with the target's hash, and prepares the playground's scenario.
 //! - `answer` explains the result, and `export` renders it. `saved` keeps the design in a file.
 //!
-//! `shardlab_routing` defines *template*, *call*, *shape*, *access*, *class*, *design*, *target* and
-//! the kinds of tables. The modules here share these further terms:
+//! `shardlab_routing` defines *template*, *call*, *shape*, *access*, *class*, *design*, *target*
+//! and the kinds of tables. The modules here share these further terms:
 //!
 //! - A workload is *traced* if it comes from a log of individual calls, and so shows their values
 //!   and transactions. Counters such as `pg_stat_statements` are not traced.

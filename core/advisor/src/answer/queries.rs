@@ -27,6 +27,8 @@ pub(super) fn queries(advisor: &Advisor, design: &Design) -> Vec<QueryAdvice> {
     let templates = &advisor.input.workload.templates;
     let all_calls = total_calls(templates).max(1) as f64;
     let mut advice: Vec<QueryAdvice> = Vec::new();
+    // The position in `advice` of the entry for each route and fingerprint. A fingerprint ignores
+    // the lengths of lists.
     let mut positions = BTreeMap::new();
     // The most frequent template of each entry comes first, and so supplies its text.
     let mut by_frequency: Vec<_> = templates.iter().zip(&advisor.analysis.shapes).collect();

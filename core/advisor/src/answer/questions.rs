@@ -108,8 +108,9 @@ fn instead_of_blind_copy(table: &Table, placed: &TableDesign, grounds: &Grounds)
     Some(Rival { placement: Placement::Sharded, key: key.into() })
 }
 
-/// Whether the true rate of writes decides if the table should be copied. That is not so for a
-/// table in the design's largest group, which belongs with the other tables there.
+/// Whether the input leaves the table's rate of writes in doubt, and that rate decides if the table
+/// should be copied. The table is either copied already, or is small enough to be. A table in the
+/// design's largest group is not in question, because it belongs with the other tables there.
 fn depends_on_doubtful_writes(
     advisor: &Advisor,
     design: &Design,

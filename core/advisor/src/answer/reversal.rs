@@ -114,6 +114,7 @@ impl<'a> Contest<'a> {
     /// Says why the runner-up is second, or what would make it win.
     fn condition(&self) -> String {
         let (gap, options) = (self.gap(), &self.advisor.options);
+        // A target that shards every table acts as a pin on each of them; see `search::choices`.
         if !self.runner_up.evaluation.obeys_pins && options.pins.is_empty() {
             return format!("It cannot win, because {} shards every table.", options.target.name());
         }

@@ -197,6 +197,7 @@ impl Merger {
                 shows_rate,
             });
         }
+        // Only the proxy's recordings have this flag.
         if other.has_unrepresentative_rate {
             self.proxied_calls += other.calls();
         }

@@ -198,8 +198,8 @@ pub(super) fn letters(mut number: usize, width: usize) -> String {
     text
 }
 
-/// Applies `map` to a scalar, or to the elements of an array such as `{a,b}` or `{{a},{b}}`. An array
-/// keeps its dimensions, unless it must be cut to a list of its first `max_elements` elements.
+/// Applies `map` to a scalar, or to the elements of an array such as `{a,b}` or `{{a},{b}}`. An
+/// array keeps its dimensions, unless it is cut to a list of its first `max_elements` elements.
 pub(super) fn map_scalars(
     value: &str,
     max_elements: usize,
@@ -219,6 +219,7 @@ pub(super) fn map_scalars(
         });
     }
     let enclose = |items: &[String]| format!("{{{}}}", items.join(","));
+    // The elements are stored flat, so they are nested again from the innermost dimension outward.
     if items.len() == array.elements.len() {
         for inner in array.dimensions.iter().skip(1).rev() {
             items = items.chunks(inner.count()).map(enclose).collect();

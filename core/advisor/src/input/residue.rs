@@ -213,7 +213,8 @@ fn is_constant_sort_key(mut preceding: &[Token<'_>]) -> bool {
     }
 }
 
-/// The end of a text, from the innermost bracket that is still open.
+/// The end of a text, from the innermost bracket that is still open. For `f(a, g(b), c`, the level
+/// has `a`, `g` and `c` but not `b`, and `f` is outside it.
 struct Level<'a, 't> {
     /// The tokens after that bracket, without those in further brackets.
     tokens: Vec<Token<'t>>,

@@ -220,7 +220,7 @@ fn is_application_table(table: &QualifiedName) -> bool {
     }
 }
 
-/// Whether there is a sign of a table or a function, and none of the catalog.
+/// Whether the statement appears to use a table or a function, and does not mention the catalog.
 fn is_plainly_application_query(sql: &str) -> bool {
     let tokens: Vec<Token<'_>> = scan(sql).collect();
     let mut may_touch_table = false;

@@ -1,8 +1,13 @@
 //! Lists the tables that a statement names, from its tokens alone.
 //!
-//! Drivers send long catalog queries in syntax that the parser lacks, and those must be told from
-//! the application's queries. A name denotes a table if it starts an item of a FROM clause or is
-//! the target of a write, unless it is a function or the statement declares it as a CTE.
+//! Drivers send long catalog queries, which must be distinguished from the application's queries
+//! even though the parser lacks their syntax. A name denotes a table if it starts an item of a FROM
+//! clause or is the target of a write, unless it is a function or the statement declares it as a
+//! CTE.
+//!
+//! A small state machine finds these names. Each token sets the `Place` of the next one, so that
+//! after FROM or JOIN a table is expected. An opening bracket pushes the place on a stack, and the
+//! closing bracket restores it, so a subquery does not disturb the clause around it.
 //!
 //! For example, `WITH c AS (SELECT * FROM pg_class) SELECT extract(year FROM created) FROM c,
 //! orders` names `pg_class` and `orders`. `c` is a CTE, and the FROM of `extract` starts no clause.
@@ -42,6 +47,7 @@ enum Place {
     BeforeTable,
     /// The rest of an item of a FROM clause, such as an alias or a join's condition.
     AfterTable,
+    /// Any clause that lists no tables, such as the select list or WHERE.
     OtherClause,
 }
 
@@ -52,6 +58,7 @@ pub(super) fn named_tables(sql: &str) -> Vec<QualifiedName> {
     let mut previous = "";
     let mut tokens = scan(sql);
     loop {
+        // A qualified name has several tokens, so it is read again from its first one.
         let mut from_token = tokens.clone();
         let Some(token) = tokens.next() else { break };
         let follows = |words: &[&str]| words.iter().any(|word| word.eq_ignore_ascii_case(previous));
@@ -63,6 +70,7 @@ pub(super) fn named_tables(sql: &str) -> Vec<QualifiedName> {
         } else if token.nesting() < 0 {
             outer_places.pop().unwrap_or_default()
         } else if follows(&[".", "as"]) {
+            // Even a keyword is only a name here, as in `t.from` and `x AS table`.
             place
         } else if token.is_any(&CLAUSE_KEYWORDS)
             || (is_table_expected && token.is_any(&["values", "with"]))
@@ -77,6 +85,8 @@ pub(super) fn named_tables(sql: &str) -> Vec<QualifiedName> {
             || (token.is(",") && place == Place::AfterTable)
             || (token.is("using") && place == Place::AfterTable && !tokens.at(&["("]))
         {
+            // The conditions above exclude `IS DISTINCT FROM`, `ROWS FROM`, `FOR UPDATE`,
+            // `FOR NO KEY UPDATE`, `DO UPDATE` and `JOIN … USING (column)`, which name no table.
             Place::BeforeTable
         } else if is_table_expected && !token.is_any(&["lateral", "only"]) {
             let is_function = |rest: &Scanner<'_>| rest.at(&["("]) || rest.at(&["from", "("]);

@@ -180,6 +180,8 @@ impl<'a> CostModel<'a> {
             TermKind::Statement(position) => Some(&self.statements[position]),
             _ => None,
         });
+        // A write's term also lists the tables at the other ends of its foreign keys; see
+        // `involved_tables`. The statement itself need not use those.
         let uses_table = |statement: &&Statement<'_>| {
             statement.shape.accesses.iter().any(|access| access.table == table)
         };

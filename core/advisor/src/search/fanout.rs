@@ -12,6 +12,7 @@
 use shardlab_routing::Transaction;
 
 /// The probability that a transaction spans shards, if each of its places is hashed at random.
+/// `Transaction` counts the places, such as distinct key values, that may be on different shards.
 #[must_use]
 pub fn cross_shard_probability(transaction: &Transaction, shards: f64) -> f64 {
     match transaction.place_count() {

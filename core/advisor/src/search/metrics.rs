@@ -74,7 +74,8 @@ impl Load {
     }
 
     /// The effect of moving the heaviest value of a group to a further server; `None` if no value
-    /// of the group is listed.
+    /// of the group is listed. All shares are relative to the load before the move. A skew divided
+    /// by the number of shards is the busiest shard's share of the load.
     fn relief(mut self, group: usize, shards: f64, measure: Measure) -> Option<Relief> {
         let values = self.listed.iter().filter(|(value, _)| value.group == group);
         let (&tenant, &load) = values.max_by(|left, right| left.1.total_cmp(right.1))?;
@@ -142,6 +143,8 @@ impl CostModel<'_> {
     /// A tenant that the design isolates is left out, since its server is sized separately.
     fn throughput(&self, state: &[usize], shards_per_call: f64, first_shard_share: f64) -> f64 {
         let shards = self.space.profile.shards();
+        // The share of all calls that the busiest shard sees. A call may reach several shards, so
+        // the shares of all shards add up to `shards_per_call`, and not to 1.
         let busiest_shard_share = match self.call_load(state, shards_per_call) {
             // Without a log, the only known imbalance is that of the unsharded tables.
             None => first_shard_share + (shards_per_call - first_shard_share) / shards,

@@ -1,15 +1,21 @@
 //! Prices a statement under a design.
 //!
-//! `shardlab_routing` plans the statement as the target would run it, and this module puts a price
-//! on that plan. A call costs 1, plus the extra shards of its most expensive access, plus a charge
-//! for each further site, for each side effect of a write, and for being refused.
+//! The search needs one number by which to compare designs. `shardlab_routing` plans the statement
+//! as the target would run it, and this module puts a price on that plan. A call costs 1, plus the
+//! extra shards of its most expensive access, since the accesses run in parallel.
 //!
-//! For example, on four shards, a read that gives the shard key costs 1 and a scatter costs 4.
+//! Accesses that need the same shards form a *site*, within which they are joined locally. Each
+//! site after the first adds a charge, because its rows must be sent elsewhere for the join. So
+//! does each side effect of a write, such as updating a global index, and a refusal by the target.
 //!
-//! The price anticipates two changes to the application. If a scattering statement implies the key,
-//! the application could repair it by adding the key, so part of the extra cost is waived. And a
-//! design with a lookup table assumes that the application will read it. The reported route and
-//! the metrics still describe the statement as it is written.
+//! For example, on four shards, a read that gives the shard key costs 1 and a scatter costs 4. If
+//! the read is joined to a table that scatters, there are two sites, and the call costs 4 + 2.
+//!
+//! The price anticipates two changes to the application. First, if a scattering statement implies
+//! the key, the application could repair it by adding the key, so part of the extra cost is waived.
+//! With a discount of 0.9, the scatter above costs 4 - 0.9 × 3 = 1.3. Second, if the design has a
+//! lookup table, the application is assumed to read it instead of scattering. The reported route
+//! and the metrics still describe the statement as it is written.
 //!
 //! An access is identified by its position in the statement's shape. The parent module defines
 //! states and groups, and `statements` explains when a key is given or implied.
@@ -28,7 +34,7 @@ use shardlab_routing::{
     Keys, Layout, Plan, Reach, Refusal, Router, SideEffectKind, Step, TableLayout,
 };
 
-/// A state of the search, as the routing analysis sees it.
+/// Presents a state of the search to the routing analysis, without building a design from it.
 pub(super) struct StateLayout<'a> {
     pub model: &'a CostModel<'a>,
     pub state: &'a [usize],
@@ -120,6 +126,8 @@ impl<'a> Pricing<'a> {
         self.model.space.profile.shards()
     }
 
+    /// The cost of the accesses as they are written, less a part of what a repair would save, plus
+    /// the cost of the side effects.
     fn cost(&self) -> f64 {
         let accesses = 0..self.plan.steps.len();
         let visits: Vec<Visit> = accesses.clone().filter_map(|access| self.visit(access)).collect();
@@ -136,7 +144,9 @@ impl<'a> Pricing<'a> {
     fn fanout(&self) -> Fanout {
         let mut fanout = Fanout::EMPTY;
         for (access, step) in self.plan.steps.iter().enumerate() {
-            // The accesses of one site need the same shards, unless one of them cannot be pruned.
+            // The accesses of one site need the same shards, so the site counts only once, at its
+            // first access that is not merely co-located with another. A scatter always counts,
+            // because it asks every shard even if the rest of its site does not.
             let adds_shards =
                 |other: &Step| other.site == step.site && other.reach != Reach::Colocated;
             let is_first_of_site = !self.plan.steps[..access].iter().any(adds_shards);
@@ -146,29 +156,35 @@ impl<'a> Pricing<'a> {
         }
         for effect in &self.plan.side_effects {
             let is_everywhere = effect.kind == SideEffectKind::WriteCopies;
-            fanout = fanout.and(if is_everywhere { Fanout::ALL } else { self.of_keys(Keys::One) });
+            fanout = fanout.and(if is_everywhere {
+                Fanout::ALL
+            } else {
+                self.fanout_of_keys(Keys::One)
+            });
         }
         fanout
     }
 
     /// The spread of key values that the statement's text does not count.
-    fn of_keys(&self, keys: Keys) -> Fanout {
+    fn fanout_of_keys(&self, keys: Keys) -> Fanout {
         Fanout::of(if keys == Keys::One { 1 } else { ASSUMED_LIST_LENGTH }, self.shards())
     }
 
     fn access_fanout(&self, access: usize) -> Fanout {
         match self.plan.steps[access].reach {
             Reach::AnyShard | Reach::Colocated => Fanout::EMPTY,
-            Reach::FirstShard | Reach::Key(Keys::One) => self.of_keys(Keys::One),
+            Reach::FirstShard | Reach::Key(Keys::One) => self.fanout_of_keys(Keys::One),
             Reach::Key(Keys::Several) => {
                 let key = self.model.choice(self.state, self.table(access)).key;
                 let counted = key.and_then(|key| self.statement.routings[access][key].fanout);
-                counted.unwrap_or_else(|| self.of_keys(Keys::Several))
+                counted.unwrap_or_else(|| self.fanout_of_keys(Keys::Several))
             }
             // The index entry and the row are hashed independently.
-            Reach::Index { keys, .. } => self.of_keys(Keys::One).and(self.of_keys(keys)),
-            Reach::Join { keys, .. } => self.of_keys(keys),
-            Reach::Range | Reach::Computed => self.of_keys(Keys::Several),
+            Reach::Index { keys, .. } => {
+                self.fanout_of_keys(Keys::One).and(self.fanout_of_keys(keys))
+            }
+            Reach::Join { keys, .. } => self.fanout_of_keys(keys),
+            Reach::Range | Reach::Computed => self.fanout_of_keys(Keys::Several),
             Reach::EveryShard { .. } => Fanout::ALL,
         }
     }
@@ -184,7 +200,7 @@ impl<'a> Pricing<'a> {
         let extra_cost = match step.reach {
             Reach::EveryShard { lookup_column: None } => self.model.space.profile.scatter_cost(),
             Reach::EveryShard { lookup_column: Some(_) } => INDEX_LOOKUP,
-            Reach::Index { keys, .. } => INDEX_LOOKUP + further_shards(self.of_keys(keys)),
+            Reach::Index { keys, .. } => INDEX_LOOKUP + further_shards(self.fanout_of_keys(keys)),
             _ => further_shards(self.access_fanout(access)),
         };
         Some(Visit { site: Site::Planned(step.site?), extra_cost })
@@ -198,9 +214,10 @@ impl<'a> Pricing<'a> {
             visits[..*position].iter().all(|earlier| earlier.site != visits[*position].site)
         };
         let moved_inputs = (1..visits.len()).filter(is_new_site).count();
-        // A repair that brings the statement to one shard also ends its refusal. The other refusals
-        // are not priced here: `hazards` covers key updates, and a small change to the statement
-        // ends the rest under any design.
+        // `visits` may be those of the repaired statement, whereas the plan is the original's.
+        // A refusal is therefore charged only if its cause remains in `visits`: a join across
+        // sites, or an access to several shards. The other refusals are not priced here. `hazards`
+        // covers key updates, and a small change to the statement ends the rest under any design.
         let is_refused = self.plan.refusals.iter().any(|refusal| match refusal {
             Refusal::Join { .. } => moved_inputs > 0,
             Refusal::KeylessWrite { .. } | Refusal::Lock | Refusal::Iteration => extra_cost > 0.0,
@@ -228,6 +245,7 @@ impl<'a> Pricing<'a> {
         }
     }
 
+    /// Whether the statement writes only reference tables whose writes are taken for seed data.
     fn writes_only_static_copies(&self) -> bool {
         let accesses = self.statement.shape.accesses.iter();
         let mut writes = accesses.filter(|access| access.operation != Operation::Read);

@@ -229,7 +229,8 @@ impl<'a> Pricer<'a> {
     /// calls.
     pub(super) fn unsharded(&self, table: usize) -> TableCost {
         let profile = &self.space.profile;
-        // A recording of tests uses such a table far more often than production does.
+        // A migration tool's own table costs nothing on the first shard. Its calls in a recording
+        // of tests would suggest otherwise, but production hardly uses it.
         if names::is_migration_history(&profile.tables[table].name) {
             return TableCost::default();
         }

@@ -188,7 +188,8 @@ impl Numbering {
 }
 
 /// The group within which equal values of a table's key share a shard. If the target does not
-/// co-locate tables, each table is such a group by itself.
+/// co-locate tables, each pair of table and group gets a number of its own, so that equal values in
+/// different tables set different bits.
 fn colocation(space: &Space<'_>, table: usize, key: &Key) -> usize {
     let colocates = space.profile.abilities().colocates_tables;
     if colocates { key.group } else { table * space.groups.len() + key.group }
@@ -221,6 +222,7 @@ fn footprints(
                 None if choice.placement == Placement::Unsharded => FIRST_SHARD,
                 // A reference table is read on any shard, but written on all.
                 None if sampled.access.operation == Operation::Read => 0,
+                // The writes to a static copy are taken for seed data, which production lacks.
                 None if choice.is_static_copy => 0,
                 None => EVERY_SHARD,
             };

@@ -12,8 +12,8 @@
 
 use super::profile::Profile;
 
-// A handful of writes is this share of the workload, within the two limits. The lower one allows
-// for a list of statements without counts, which has writes even for a static table.
+// A handful of writes is 2 % of all calls, but at least 4 and at most 10. The minimum allows for a
+// list of statements without counts, in which even a static table has a few writes.
 const FEW_WRITES_SHARE: f64 = 0.02;
 const MIN_FEW_WRITES: f64 = 4.0;
 const MAX_FEW_WRITES: f64 = 10.0;
@@ -32,6 +32,8 @@ pub(super) fn is_read_mostly(profile: &Profile<'_>, table: usize) -> bool {
         || profile.share(usage.writes) < NEGLIGIBLE_WRITE_SHARE
 }
 
+/// Whether the table has only a handful of writes. If the workload may be a test suite, only the
+/// updates count, because the inserts and deletes may be those of fixtures.
 pub(super) fn has_inconclusive_writes(profile: &Profile<'_>, table: usize) -> bool {
     let usage = &profile.usage[table];
     let may_show_tests = profile.input.workload.may_show_tests;

@@ -30,7 +30,7 @@ pub struct Statement {
     /// The position of the call's template in the workload.
     pub template: usize,
     pub sql: String,
-    /// The template with the changes that `sql` has. Each added key is a further parameter.
+    /// `sql` before its arguments are filled in. Each added key is a further parameter.
     pub adapted_template: String,
     /// The arguments of the call, followed by the added keys.
     pub arguments: Vec<String>,
@@ -114,7 +114,8 @@ impl Migrated<'_> {
     fn statement(&self, sample: &Sample<'_>, sampled: &SampledCall) -> Statement {
         let SampledCall { call, inserted, may_conflict } = sampled;
         let (scope, template) = (&sample.scope, call.template);
-        // A parameter without an argument stands for itself, so that no added key takes its number.
+        // The added keys are numbered after the arguments. If the call lacks the argument for `$3`,
+        // the text `$3` is therefore used as that argument, or a key would take the number 3.
         let mut arguments = call.arguments.clone();
         let missing = arguments.len()..scope.templates[&template].parameters.len();
         arguments.extend(missing.map(|position| format!("${}", position + 1)));

@@ -46,7 +46,8 @@ impl Change {
         matches!(self, Self::MissingKey | Self::ConflictTarget)
     }
 
-    /// The change that adds a value for a key column, which is `None` if the user's table lacks it.
+    /// The change that adds a value for a key column. `column` is `None` if the key is backfilled,
+    /// since the user's table lacks it then.
     fn adding(column: Option<&Column>) -> Self {
         let has_default = column.is_some_and(|column| column.is_serial || column.default.is_some());
         if has_default { Self::DefaultKey } else { Self::MissingKey }

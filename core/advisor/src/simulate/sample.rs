@@ -19,7 +19,7 @@ use alloc::{format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 use shardlab_sql_datagen::Population;
 
-/// The size of a sample, and the unit in which a log is cut down to it.
+/// The size of a sample.
 #[derive(Clone, Copy)]
 pub(super) struct Limits {
     pub(super) tables: usize,

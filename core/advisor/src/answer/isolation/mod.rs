@@ -51,6 +51,7 @@ pub(super) fn advice(advisor: &Advisor) -> Option<IsolationAdvice> {
     })
 }
 
+/// A sentence on whether the target's procedure has been tested.
 fn validation(target: Target) -> &'static str {
     if target == Target::Postgres {
         "The test suite runs the steps below on PostgreSQL, with another schema."
@@ -59,6 +60,7 @@ fn validation(target: Target) -> &'static str {
     }
 }
 
+/// Says how far the move lowers the load on the busiest of the shared shards.
 fn gain(placed: &TableDesign, relief: Relief, shards: usize) -> String {
     let unit = match relief.measure {
         Measure::Rows => "rows",

@@ -5,20 +5,27 @@
 //! coordinator's tables keep their triggers, views and grants, and the new server can be created
 //! from the old shard's scripts, because the tenant has the same hash there.
 //!
-//! For example, if tenant 7 hashes to shard 1, `orders` ends up with the partitions `shard_0` and
-//! `split`, and `split` with `tenant` for the value 7 and `shard_1` for all others.
+//! For example, if tenant 7 hashes to the second of two shards, `orders` ends up with the hash
+//! partitions `shard_0.orders` and `sharding.orders`. The latter has the list partitions
+//! `tenant.orders` for the value 7 and `shard_1.orders` for all others.
+//!
+//! Logical replication copies the tenant's rows while the application runs. The application then
+//! stops only for changes to the catalog. The old rows are hidden by row level security at first,
+//! because deleting them would prolong the stop.
 
 use super::step;
 use crate::model::IsolationStep;
 use alloc::{format, vec::Vec};
 
-/// Repeats each line of the exported triggers that writes to shard 0 for the new server.
+/// Makes the exported trigger functions write to the new server too. The query prints each
+/// function's definition, and follows each line that names `shard_0` with a copy that names
+/// `tenant`. The psql command `\gexec` then runs the new definitions.
 const EXTEND_TRIGGERS: &str = r"SELECT string_agg(line || CASE WHEN strpos(line, ' shard_0.') > 0
     THEN E'\n' || replace(line, ' shard_0.', ' tenant.') ELSE '' END, E'\n' ORDER BY number)
 FROM pg_proc, string_to_table(pg_get_functiondef(oid), E'\n') WITH ORDINALITY AS t (line, number)
 WHERE pronamespace = 'sharding'::regnamespace GROUP BY oid \gexec";
 
-/// `table` and `key` are quoted.
+/// The whole procedure, shown for one table of the group. `table` and `key` are quoted already.
 pub(super) fn steps(table: &str, key: &str, shards: usize) -> Vec<IsolationStep> {
     copy_steps(table, key, shards).into_iter().chain(switch_steps(table, key, shards)).collect()
 }
