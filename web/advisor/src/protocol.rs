@@ -111,7 +111,8 @@ pub struct TableChoices {
 }
 
 impl TableChoices {
-    /// Compares two designs of a table. The name of its group may change with other tables alone.
+    /// Whether two designs give the table the same placement, key and global indexes. The name of
+    /// its group is ignored, because that can change when only other tables do.
     pub(crate) fn is_placed_like(&self, other: &Self) -> bool {
         let (this, other) = (&self.design, &other.design);
         this.placement == other.placement

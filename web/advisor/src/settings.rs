@@ -13,6 +13,7 @@ struct NumberField {
     label: &'static str,
     /// A sentence that is shown on hover and on focus.
     hint: &'static str,
+    /// The `data-role` attribute, by which tests find the field.
     role: &'static str,
     placeholder: &'static str,
     min: &'static str,

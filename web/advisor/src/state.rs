@@ -189,6 +189,8 @@ impl State {
         }
     }
 
+    /// The number of tables that `next` places differently from the current answer. Both answers
+    /// come from the same input, so they list the same tables in the same order.
     fn count_changed_tables(self, next: &Answer) -> usize {
         self.with_answer(|previous| {
             let pairs = previous.tables.iter().zip(&next.tables);

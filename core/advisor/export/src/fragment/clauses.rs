@@ -56,6 +56,7 @@ pub(crate) fn split(actions: &str) -> Vec<Clause> {
         match clauses.last_mut() {
             _ if token.kind == Kind::Punctuation => {}
             Some(last) if token.depth > 0 => last.columns.extend(token.name()),
+            // DEFERRABLE starts a clause, unless it follows NOT.
             Some(last) if !can_start_clause || last.keywords == "NOT" => {
                 last.keywords = format!("{} {word}", last.keywords);
             }

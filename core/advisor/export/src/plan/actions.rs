@@ -171,6 +171,7 @@ impl Remaining {
         }
     }
 
+    /// Removes the clauses for which `is_lost` holds, and adds one caveat for them.
     fn remove(
         &mut self,
         is_lost: impl Fn(&Clause) -> bool,

@@ -42,15 +42,16 @@ impl Widening<'_> {
         }
     }
 
-    /// Whether the widened index only repeats that the shard key is unique. An index on a part of
-    /// the key may be the very one that makes it so.
+    /// Whether the widened index can never be violated, because the shard key alone is unique. An
+    /// index on columns of the key is exempt, since it may be the one that makes the key unique.
     fn enforces_nothing(&self) -> bool {
         let is_part_of_key =
             is_plain(self.declared) && contains_all(self.table.shard_key(), &self.declared.columns);
         self.is_key_unique && !is_part_of_key
     }
 
-    /// A sentence on whatever keeps the old guarantee without the application's help.
+    /// A sentence on the mechanism that keeps the old guarantee without the application's help,
+    /// such as a lookup table or a sequence; `None` if there is none.
     fn safeguard(&self, key: &str) -> Option<String> {
         let Self { table, declared, target, .. } = *self;
         // If the index covers the columns that refer to the parent, duplicates would share their
@@ -83,6 +84,7 @@ impl Widening<'_> {
         }
     }
 
+    /// A lookup table that keeps one of the index's columns unique, and so the whole index too.
     fn unique_lookup(&self) -> Option<&Lookup> {
         let mut lookups = self.table.lookups.iter();
         lookups.find(|lookup| lookup.is_unique && self.declared.columns.contains(&lookup.column))
@@ -119,6 +121,7 @@ impl Widening<'_> {
         })
     }
 
+    /// The way to keep the guarantee if no lookup table can.
     fn other_remedy(&self) -> String {
         const CLAIM: &str = "the application must claim each value in a table keyed by it";
         if partitions_every_table(self.target) {

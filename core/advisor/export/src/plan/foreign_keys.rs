@@ -213,6 +213,7 @@ impl SuggestedForeignKey {
         })
     }
 
+    /// The sentences of the repair that offer this foreign key.
     fn offer(&self) -> String {
         format!(
             "If related rows always share their key (preflight.sql counts the exceptions), add {} \

@@ -73,6 +73,7 @@ pub(crate) struct PlannedTable {
     pub sequences: BTreeMap<String, String>,
     /// A column added for lack of a primary key.
     pub surrogate_key: Option<String>,
+    /// The widened foreign keys that the user may add in place of dropped ones.
     pub optional_foreign_keys: Vec<SuggestedForeignKey>,
     /// The constraints that had to be repaired, each with its problem and its repair.
     pub repairs: Vec<RefusedConstraint>,

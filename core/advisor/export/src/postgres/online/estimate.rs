@@ -21,11 +21,13 @@ const LOOKUP_ENTRY_BYTES: f64 = 100.0;
 /// The work of the steps that depend on the amount of data.
 #[derive(Default)]
 pub(super) struct Estimate {
-    /// Each pass of the backfill counts its rows once.
+    /// The rows that the backfill writes. A row counts once for each pass over its table.
     backfilled_rows: f64,
+    /// The size of all tables and lookup tables, with one copy of each reference table.
     total_bytes: f64,
     /// The bytes that shard 0 stores, which also has the unsharded tables, if there is no skew.
     fullest_shard_bytes: f64,
+    /// The number of tables that the estimate leaves out.
     pub tables_without_size: usize,
 }
 
@@ -45,6 +47,7 @@ impl Estimate {
         };
         let rows =
             source.rows.map_or(bytes / source.estimated_row_bytes().max(1.0), |rows| rows as f64);
+        // A pass fills one lookup table, the shard key, or the row IDs that replace a primary key.
         let passes = table.lookups.len()
             + usize::from(table.design.backfill.is_some())
             + usize::from(source.primary_key().is_empty());
@@ -58,6 +61,8 @@ impl Estimate {
     pub(super) fn rows(&self) -> Vec<[String; 4]> {
         let Self { backfilled_rows, total_bytes, fullest_shard_bytes, .. } = *self;
         let backfill = backfilled_rows / BACKFILL_ROWS_PER_SECOND;
+        // The shards copy in parallel. The source scans all rows for each of them, since the row
+        // filter uses no index, so the slower of scanning and storing sets the duration.
         let copy =
             (total_bytes / SCAN_BYTES_PER_SECOND).max(fullest_shard_bytes / LOAD_BYTES_PER_SECOND);
         let compare = total_bytes / CHECKSUM_BYTES_PER_SECOND;

@@ -9,9 +9,26 @@
 //! For example, an order that is inserted during the copy reaches its shard a moment later. One
 //! that is inserted during the pause waits, is refused by the source, and is retried on the target.
 //!
-//! The method is written in the files of `scripts`, each of which explains its part. They are the
-//! same for every schema. This module only describes the tables to them, as rows of literals in
-//! `migration-plan.sql`, so a hostile name never reaches a shell script.
+//! The user runs one step at a time with `migrate.sh`. The method is written in the SQL files of
+//! `scripts`, each of which explains its part. They are best read in the order of the steps:
+//!
+//! 1. `backfill` adds the missing shard keys and lookup tables to the source, because a row filter
+//!    sees only the columns of its own row. See `migration-triggers.sql` and
+//!    `migration-backfill.sql`.
+//! 2. `create` creates the target's tables, which refuse writes until the switch. See
+//!    `migration-fence.sql`.
+//! 3. `copy` starts replication, and waits until the shards have caught up. See
+//!    `migration-replication.sql` and `migration-control.sql`.
+//! 4. `compare` computes checksums in snapshots of the same state. See `migration-compare.sql`.
+//! 5. `switch` hands the writes to the target, and `go-back` returns them to the source. See
+//!    `migration-switch.sql`, and `migration-force.sql` for the case that a server is lost.
+//! 6. `clean-up` ends replication and removes the helpers. See `migration-clean-up.sql`.
+//!
+//! Invariant: at most one side accepts writes, and a side opens only once it has every write that
+//! the other has acknowledged. The exception is a forced `go-back` after the loss of a server.
+//!
+//! The scripts are the same for every schema. This module only describes the tables to them, as
+//! rows of literals in `migration-plan.sql`, so a hostile name never reaches a shell script.
 
 mod estimate;
 mod runbook;
@@ -50,6 +67,7 @@ const SCRIPTS: [(&str, &str); 17] = scripts![
     "migration-status.sql",
 ];
 
+/// The fixed scripts, and the `migration-plan.sql` that describes this design to them.
 pub(super) fn files(plan: &Plan, design: &Design, shards: usize) -> Vec<ExportFile> {
     let mut statements = vec![format!(
         "CREATE FUNCTION shardlab.shard_count() RETURNS integer LANGUAGE sql IMMUTABLE \
@@ -120,7 +138,8 @@ impl Description<'_> {
         format!("INSERT INTO shardlab.tables SELECT\n{values}")
     }
 
-    /// The advisor reads a type that it does not know as text, which only the source can reveal.
+    /// The columns that the export declares as text or as an array of text. The advisor also reads
+    /// an unknown type as text, so the scripts check the real types of these columns on the source.
     fn text_columns(&self) -> impl Iterator<Item = &String> {
         let is_text = |column: &&Column| column.sql_type.trim_end_matches("[]") == "text";
         self.source.columns.iter().filter(is_text).map(|column| &column.name)

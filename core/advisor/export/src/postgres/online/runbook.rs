@@ -25,8 +25,8 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     - TRUNCATE and changes to tables and types are refused, because replication would not carry \
     them. For a change that adds no table or partition and leaves the columns alone, first run \
     `SET shardlab.allow_ddl = on`.\n\
-    - Triggers fill the backfilled keys, and pass a parent's new key on to its children. Only the source \
-    has them, so the application must supply the keys itself before the switch. Index the \
+    - Triggers fill the backfilled keys, and pass a parent's new key on to its children. Only the \
+    source has them, so the application must supply the keys itself before the switch. Index the \
     children's references if such keys change. The change is refused above READ COMMITTED.\n\
     - Each lookup table also exists on the source.\n\
     - A table without a primary key has the column `shardlab_row_id`. A table whose shard key has \
@@ -182,6 +182,8 @@ fn duration_step(plan: &Plan, shards: usize) -> String {
 }
 
 fn servers_step(requirements: &str, shards: usize) -> String {
+    // Each shard and the coordinator subscribe to the source. A subscription needs one slot for its
+    // changes, and two more while it copies tables. `migration-checks.sql` checks these numbers.
     let streams = shards + 1;
     format!(
         "{requirements}\n\nEvery server needs `wal_level = logical`. The source also needs {} free \

@@ -78,6 +78,7 @@ fn label_columns(segments: &[Segment]) -> Vec<usize> {
     let mut earliest = 0;
     for (position, segment) in segments.iter().enumerate() {
         let latest = COLUMNS - (segments.len() - position) * LABEL_COLUMNS;
+        // The start is rounded up by hand, because `f64::ceil` needs the standard library.
         let truncated = segment.start as usize;
         let first_below = truncated + usize::from((truncated as f64) < segment.start);
         let column = first_below.clamp(earliest, latest);

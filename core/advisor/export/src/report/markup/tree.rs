@@ -14,15 +14,15 @@ use alloc::{format, vec};
 use shardlab_advisor_model::Basis;
 use shardlab_base::number::pluralize;
 
-/// A design with more tables or groups is large.
+// A design is large if it exceeds either of these limits.
 const MAX_SMALL_DESIGN_TABLES: usize = 24;
 const MAX_SMALL_DESIGN_GROUPS: usize = 6;
 /// The number of groups that show tables in a large design.
 const MAIN_GROUPS: usize = 2;
-/// A group with more tables gets a preview.
+/// The most tables that a group shows in full. A larger group gets a preview.
 const MAX_WHOLE_TABLES: usize = 10;
 const PREVIEW_TABLES: usize = 5;
-/// More tables without children share one line to their parent.
+/// The most childless tables that each get a line to their parent. Any more share one line.
 const MAX_SEPARATE_LEAVES: usize = 2;
 /// The width of the narrowest box in which trees grow to the right.
 const MAX_SIDEWAYS_CHARS: usize = 72;
@@ -39,7 +39,9 @@ pub(super) fn diagram(groups: &[Group]) -> String {
         return element(TAG, groups.iter().map(open_group));
     }
     let (main, others) = groups.split_at(MAIN_GROUPS.min(groups.len()));
-    // There are at most three groups without a common key, and each is placed in a different way.
+    // The groups are sorted by kind, so those without a common key come last: the tables with their
+    // own keys, the reference tables and the unsharded tables. These three stay visible as closed
+    // boxes, because each shows another kind of placement.
     let (minor, keyless) =
         others.split_at(others.partition_point(|group| group.kind < GroupKind::OwnKeys));
     let visible = main.iter().map(open_group).chain(keyless.iter().map(closed_group));
@@ -81,6 +83,7 @@ fn width_in_chars(nodes: &[Node], is_shown: &dyn Fn(&Node) -> bool) -> usize {
     nodes.iter().filter(|node| is_shown(node)).map(width).max().unwrap_or(0)
 }
 
+/// A box that shows only a button, which reveals the group's tables.
 fn closed_group(group: &Group) -> String {
     frame(group, folded_tables(group))
 }
