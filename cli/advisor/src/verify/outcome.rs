@@ -120,7 +120,6 @@ pub enum Exception {
     NoIndexEntry,
     NoRow,
     Contradiction,
-    NullKey,
     OptionalFilter,
     DifferentKeys,
     RepeatedKeyPart,
@@ -174,7 +173,6 @@ impl Exception {
             Self::Contradiction => {
                 "the values rule out a table or a key, as NULL or a false condition does"
             }
-            Self::NullKey => "IS NULL on the key selected the shard of the NULLs",
             Self::OptionalFilter => "the values reduced an OR to its branch with the key",
             Self::DifferentKeys => {
                 "parameters that the report takes for one key had different values"

@@ -152,14 +152,9 @@ impl<'a> Predictor<'a> {
     /// Expects an access on every shard. If the statement tests the key for NULL or gives it under
     /// an OR, the server may be able to skip some shards.
     fn add_scatter(&mut self, access: &Access) {
-        let has_key = |columns: &[usize]| {
-            self.key_columns(access).iter().any(|column| columns.contains(column))
-        };
-        let exception = if has_key(&access.null_tests) {
-            Some(Exception::NullKey)
-        } else {
-            has_key(&access.optional).then_some(Exception::OptionalFilter)
-        };
+        let is_optional =
+            self.key_columns(access).iter().any(|column| access.optional.contains(column));
+        let exception = is_optional.then_some(Exception::OptionalFilter);
         let every_shard = 0..self.shard_count();
         let shards = self.shards_of(access);
         shards.known.extend(every_shard);

@@ -25,7 +25,8 @@ fn finds_the_value_of_a_column_in_each_access() {
     let cases: &[(&str, &[Binding])] = &[
         ("select f(x => id) from app.a where k = $1::int and t > now() - interval $2", &[FIRST]),
         ("select extract($2 from a.t) from a join b using (k) where b.k = $1", &[FIRST, FIRST]),
-        ("select 1 from (select k from a where k = $1) s right join b using (k)", &[FIRST, Free]),
+        // The right side of a RIGHT JOIN is the first access.
+        ("select 1 from (select k from a where k = $1) s right join b using (k)", &[Free, FIRST]),
         ("select 1 from a full join (select k from b where k = $1) s using (k)", &[Free, FIRST]),
         ("select 1 from a full join b using (k) where k = $1", &[FIRST, FIRST]),
         ("select 1 from a left join b on a.k = b.k where a.k = $1", &[FIRST, FIRST]),

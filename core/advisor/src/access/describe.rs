@@ -5,11 +5,9 @@
 //! name is left out, and a design with one is an error.
 
 use crate::export::migrated_schema;
-use crate::model::{self, Design, Kind, Placement, TableDesign, Target};
+use crate::model::{self, Design, Placement, TableDesign, Target};
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
-use shardlab_routing::{
-    Column, ColumnKind, ForeignKey, Index, Router, Schema, Sharding, Table, TableLayout,
-};
+use shardlab_routing::{Column, ForeignKey, Index, Router, Schema, Sharding, Table, TableLayout};
 
 /// A schema under one design on one target, ready to route statements.
 #[derive(Clone, Debug)]
@@ -79,9 +77,11 @@ pub(super) fn schema(source: &model::Schema) -> Schema {
                 ..ForeignKey::default()
             })
         });
+        let columns =
+            table.columns.iter().map(|column| Column::of_type(&column.name, &column.sql_type));
         Table {
             name: table.name.clone(),
-            columns: table.columns.iter().map(column).collect(),
+            columns: columns.collect(),
             indexes: indexes(table),
             foreign_keys: foreign_keys.collect(),
         }
@@ -91,17 +91,6 @@ pub(super) fn schema(source: &model::Schema) -> Schema {
         schema.add_view_sql(sql);
     }
     schema
-}
-
-fn column(column: &model::Column) -> Column {
-    let kind = match column.kind {
-        Kind::Integer => ColumnKind::Integer,
-        Kind::Numeric | Kind::Float => ColumnKind::Fractional,
-        Kind::Timestamp => ColumnKind::Timestamp,
-        Kind::Uuid => ColumnKind::Uuid,
-        _ => ColumnKind::Other,
-    };
-    Column { name: column.name.clone(), kind, ..Column::default() }
 }
 
 /// A table's indexes, with the primary key first and then the shortest, as advice prefers them.

@@ -219,7 +219,7 @@ impl<'a> Pricing<'a> {
         // sites, or an access to several shards. The other refusals are not priced here. `hazards`
         // covers key updates, and a small change to the statement ends the rest under any design.
         let is_refused = self.plan.refusals.iter().any(|refusal| match refusal {
-            Refusal::Join { .. } => moved_inputs > 0,
+            Refusal::Join { .. } | Refusal::Correlation { .. } => moved_inputs > 0,
             Refusal::KeylessWrite { .. } | Refusal::Lock | Refusal::Iteration => extra_cost > 0.0,
             Refusal::KeyUpdate { .. }
             | Refusal::Upsert { .. }

@@ -57,7 +57,7 @@ pub use explain::Explanation;
 pub use layout::{Layout, Sharding, TableLayout};
 pub use plan::{Keys, Plan, Reach, Refusal, Router, SideEffect, SideEffectKind, Step};
 pub use route::Route;
-pub use schema::{Column, ColumnDefault, ColumnKind, ForeignKey, Index, ParsedCall, Schema, Table};
+pub use schema::{Column, ColumnDefault, ForeignKey, Index, ParsedCall, Schema, Table};
 pub use shape::Shape;
 pub use tally::{Category, Entry, Tally, TransactionLog, fingerprint};
 pub use transaction::{Spread, Transaction};

@@ -4,8 +4,10 @@
 //! A table or view with exactly the given name wins. Otherwise case is ignored, as MySQL may do.
 
 use crate::shape::{self, Literals, Parameters, Shape, parse_template};
-use alloc::{collections::BTreeMap, string::String, vec, vec::Vec};
+use alloc::{collections::BTreeMap, format, string::String, vec, vec::Vec};
 use shardlab_sql_syntax::statement::{CreateView, ReferentialAction, Statement};
+use shardlab_sql_syntax::{ast::ExprKind, parse_expression};
+use shardlab_sql_value::Type;
 
 /// A name may have this prefix, which tells a table or view from a CTE of the same name.
 pub(crate) const DEFAULT_SCHEMA_PREFIX: &str = "public.";
@@ -43,7 +45,8 @@ pub struct Table {
 #[derive(Clone, Debug, Default)]
 pub struct Column {
     pub name: String,
-    pub kind: ColumnKind,
+    /// `None` unless the type is built in.
+    pub data_type: Option<Type>,
     pub default: ColumnDefault,
 }
 
@@ -59,18 +62,6 @@ pub enum ColumnDefault {
     NewValue,
     /// The column is always computed from these others.
     Generated(Vec<usize>),
-}
-
-/// As much of a column's type as is needed to tell whether a cast converts its values.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ColumnKind {
-    Integer,
-    /// A number that may have a fraction.
-    Fractional,
-    Timestamp,
-    Uuid,
-    #[default]
-    Other,
 }
 
 /// An index, a primary key or a unique constraint.
@@ -96,6 +87,18 @@ pub struct ForeignKey {
     pub parent_columns: Vec<usize>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
+}
+
+impl Column {
+    /// A column without a default, whose type is written in PostgreSQL's syntax.
+    #[must_use]
+    pub fn of_type(name: &str, sql_type: &str) -> Self {
+        let data_type = match parse_expression(&format!("null::{sql_type}")).map(|cast| cast.kind) {
+            Ok(ExprKind::Cast(_, type_name)) => type_name.builtin(),
+            _ => None,
+        };
+        Self { name: name.into(), data_type, default: ColumnDefault::Null }
+    }
 }
 
 impl Table {

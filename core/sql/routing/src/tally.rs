@@ -147,10 +147,11 @@ impl Tally {
         self.statements += 1;
         let plan = router.plan(shape);
         let explanation = router.explain(shape, &plan);
-        // A plan assumes that an INSERT will learn of a backfilled key. The application that is
-        // observed here is the one that would run, so its INSERT must have done so.
-        let is_outdated = shape.accesses.iter().any(|access| router.lacks_backfilled_key(access));
-        let route = if is_outdated { Route::Refused } else { explanation.route };
+        // A plan assumes that a statement will get the changes that it needs, and that an UPDATE
+        // which filters by the key only restates it. This call is the one that would really run.
+        let moves_row = |access| router.fails_to_move_row(shape, access, arguments);
+        let would_fail = explanation.must_change || shape.accesses.iter().any(moves_row);
+        let route = if would_fail { Route::Refused } else { explanation.route };
         let fingerprint = fingerprint(template);
         if explanation.needs_attention {
             let entry = self.count(Category::Statement(route), fingerprint, || printable(template));
@@ -185,8 +186,10 @@ impl Tally {
         }
         self.transactions += 1;
         let has_only_local_calls = log.worst_route == Route::OneShard;
+        // The better routes do not tell whether a statement writes several shards or only reads them.
+        let is_evident = log.calls == 1 && log.worst_route >= Route::EveryCopy;
         let (category, reason, remedy) = match log.transaction.spread() {
-            Spread::WritesSeveral if log.calls > 1 || has_only_local_calls => (
+            Spread::WritesSeveral if !is_evident => (
                 Category::CrossShardWrite,
                 "The written rows can be on different shards, so an atomic commit needs two \
                  phases.",

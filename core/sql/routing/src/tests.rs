@@ -12,7 +12,8 @@ const PRODUCTS: usize = 2;
 
 /// A table whose first column is its primary key.
 fn table(name: &str, columns: &[&str], foreign_keys: Vec<ForeignKey>) -> Table {
-    let column = |name: &&str| Column { name: (*name).into(), ..Column::default() };
+    let column =
+        |name: &&str| Column::of_type(name, if name.ends_with("id") { "int" } else { "text" });
     let columns = columns.iter().map(column).collect();
     Table { name: name.into(), columns, indexes: vec![unique(&[0])], foreign_keys }
 }
@@ -93,7 +94,7 @@ const ROUTES: &str = "
     sca sca ref sca sca  select * from products p left join orders o on p.id = o.product_id and customer_id = $1
     sca sca sca sev sev  select * from products where id in (select product_id from orders where customer_id = $1)
     sca sca ref sev sev  select * from products p where exists (select 1 from orders where product_id = p.id and customer_id = $1)
-    sca sca ref sca sca  select * from products p where not exists (select 1 from orders where product_id = p.id and customer_id = $1)
+    sca sca ref ref sca  select * from products p where not exists (select 1 from orders where product_id = p.id and customer_id = $1)
     sca sca sca sca sca  select * from settings s join products p on p.id = s.value
     sca sca ref sca sca  select * from orders where total > $1 for update
     one one one one sev  select * from customers c left join orders o on o.customer_id = c.id where o.customer_id = $1
@@ -159,21 +160,59 @@ const ROUTES: &str = "
     sca sca ref sca sca  select sum(total) from orders group by rollup (product_id)
     one one one one one  select sum(total) from orders where customer_id = $1 group by rollup (product_id)
     sca sca ref ref ref  update events set at = $2 where kind = $1
+    one one one ref one  update products set id = $1, price = $2 where id = $1
+    con one ref ref ref  update products set id = id + $2 where id = $1
+    one one one one one  insert into orders (customer_id, id) values ($1, $2) on conflict do nothing
+    one one one one one  select * from products where id::int = $1
+    one sca sca sca one  select * from products where id::bigint = $1
+    sca sca sca sca sca  select * from products where id::text = $1
+    one one one one one  select * from products where not (id <> $1 or price > $2)
+    sev sev sev sev sev  select * from products where not (id not in ($1, $2))
+    sca sca sca sca sca  select * from products where not (id = $1)
+    sca sca sca sca sca  select * from products where not (id <> $1 and price > $2)
+    one one one one one  select * from products where id = $1 or false
+    one one sca one sca  select * from orders where customer_id is null
+    sev sev sca sev sca  select * from orders where customer_id = $1 or customer_id is null
+    sca sca sca sca sca  select * from customers where email = $1 or email is null
+    sca sca sca sca sca  select * from countries left join products on id = code where id is null
+    sca sca sca sca sca  select * from countries left join products on id = code where id = $1 or id is null
+    one one one one one  select count(*) from orders group by customer_id having customer_id = $1 and count(*) > $2
+    sca sca sca sca sca  select count(*) n from orders group by customer_id having customer_id = $1 or n > $2
+    sca sca sca sca sca  select count(*) from orders group by customer_id having customer_id = sum($1)
+    one one one one one  select * from products right join countries on id = $1
+    sca sca sca sca sca  select * from countries right join products on id = $1
+    one one one one sev  select * from customers c left join orders o on customer_id = c.id and c.id = $1 where total > $2
+    sca sca sca sca sca  select * from customers c left join orders o on customer_id = c.id and c.id = $1 where total > $2 or name = $3
+    sca sca sca sca sca  select * from customers c left join orders o on customer_id = c.id and c.id = $1 where not (total is not null)
+    one one one one sev  select * from customers c left join orders o on customer_id = c.id and c.id = $1 left join countries on code = total where code > $2
+    sca sca sca sca sca  select * from customers c left join orders o on customer_id = c.id and c.id = $1 left join countries on code = total
+    sca sca sca sca sca  select * from (select total from customers c left join orders o on customer_id = c.id and c.id = $1 limit 5) s where total > $2
+    sca sca sca sca sca  with j as not materialized (select total from customers c left join orders on customer_id = c.id and c.id = $1) select * from j a, j b where a.total > $2
+    sca sca sca sca sca  select * from (select id from products where id = $1) p right join products using (id) where id > $2
+    sca sca sca sca sca  select * from (select id from products where id = $1) p full join products using (id) where id > $2
+    one sca one one sev  select * from orders where customer_id = (select id from customers where id = $1)
+    sca sca ref ref sev  select (select price from products p where p.id = product_id) from orders where customer_id = $1
+    sca sca ref sev sev  select * from orders where customer_id = $1 and exists (select 1 from products p where p.id = product_id)
+    sca sca ref ref sev  select * from orders where customer_id = $1 and (total = $2 or exists (select 1 from products p where p.id = product_id))
     eve eve eve eve eve  update countries set name = $1
 ";
 
 #[test]
 fn a_route_depends_on_the_statement_and_on_the_target() {
+    let mut wrong = Vec::new();
     for line in ROUTES.trim().lines() {
         let (expected, sql) = line.trim().split_once("  ").unwrap();
         let explanations = TARGETS.map(|abilities| explain(&abilities, sql));
         let routes = explanations.each_ref().map(|explanation| &explanation.route.keyword()[..3]);
-        assert_eq!(routes.join(" "), expected, "{sql}");
-        for Explanation { route, reason, remedy, needs_attention } in explanations {
+        if routes.join(" ") != expected {
+            wrong.push(format!("found {}, expected{line}", routes.join(" ")));
+        }
+        for Explanation { route, reason, remedy, needs_attention, .. } in explanations {
             assert!(reason.ends_with('.') && remedy.ends_with('.'), "{sql}: {reason} {remedy}");
             assert!(needs_attention || route == Route::OneShard, "{sql}");
         }
     }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
 #[test]
@@ -345,4 +384,40 @@ fn a_scatter_that_changes_one_row_is_no_cross_shard_write() {
     let counted = tally(&[&[("select * from countries", &[]), (rename, &["'a'", "'b'"])]]);
     assert_eq!(counted.calls(Category::Statement(Route::Scatter)), 1);
     assert_eq!(counted.calls(Category::CrossShardWrite), 0);
+}
+
+#[test]
+fn a_single_statement_that_writes_several_keys_is_a_cross_shard_write() {
+    let insert = "insert into orders (customer_id, id) values ($1, $2), ($3, $4)";
+    let writes = |arguments| tally(&[&[(insert, arguments)]]).calls(Category::CrossShardWrite);
+    assert_eq!(writes(&["1", "5", "2", "6"]), 1);
+    assert_eq!(writes(&["1", "5", "1", "6"]), 0);
+}
+
+fn is_refused(sql: &str, arguments: &[&str]) -> bool {
+    tally(&[&[(sql, arguments)]]).calls(Category::Statement(Route::Refused)) == 1
+}
+
+#[test]
+fn arguments_reveal_that_a_restated_key_changes() {
+    let save = "update products set id = $1, price = $2 where id = $3";
+    assert!(!is_refused(save, &["7", "5", "7"]));
+    assert!(is_refused(save, &["8", "5", "7"]));
+}
+
+#[test]
+fn a_statement_that_would_change_its_meaning_counts_as_refused() {
+    let next_job = "select * from orders where customer_id = $1 limit $2 for update";
+    assert!(is_refused(&format!("{next_job} skip locked"), &[]));
+    assert!(is_refused(&format!("{next_job} nowait"), &[]));
+    assert!(!is_refused("select * from countries for update nowait", &[]));
+    assert!(!explain(&Abilities::CITUS, &format!("{next_job} skip locked")).needs_attention);
+
+    assert!(!is_refused(next_job, &[]));
+    assert!(explain(&Abilities::POSTGRES_FDW, next_job).reason.contains("locks more of orders"));
+    let by_key = "select * from products where id = $1 limit $2 for update";
+    assert!(!explain(&Abilities::POSTGRES_FDW, by_key).needs_attention);
+
+    assert!(is_refused("insert into customers values ($1, $2) on conflict do nothing", &[]));
+    assert!(!is_refused("insert into products values ($1, $2) on conflict do nothing", &[]));
 }

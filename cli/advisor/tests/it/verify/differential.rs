@@ -50,7 +50,8 @@ fn advisor(cases: &[Case], target: Target) -> Advisor {
         "plans=reference stock=warehouse,product_id"
     };
     let common_choices = "jobs=unsharded users=id/email orders=user_id tickets=user_id/code \
-        replies=user_id products=id sessions=token tags=name days=day visits=user_id";
+        replies=user_id products=id sessions=token tags=name days=day visits=user_id \
+        rates=amount ticks=at codes=code";
     let choices = [own_choices, common_choices].into_iter().flat_map(str::split_whitespace);
     let pins: Vec<Pin> = choices.map(pin).collect();
     Advisor::new(input.unwrap(), Options { target, shards: 4, pins, ..Options::default() }).unwrap()

@@ -16,6 +16,9 @@ create table stock (warehouse int, product_id int, units int, primary key (wareh
 create table sessions (token uuid primary key, user_id bigint);
 create table tags (name varchar(20) primary key, uses int);
 create table days (day date primary key, visits int);
+create table rates (amount numeric(10, 2) primary key, uses int);
+create table ticks (at timestamptz primary key, uses int);
+create table codes (code char(4) primary key, uses int);
 create table visits (user_id bigint, page text);
 create view large_orders as select * from orders where total > 100;
 create view user_orders as

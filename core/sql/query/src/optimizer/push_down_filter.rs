@@ -28,8 +28,8 @@ use super::inlining::inline_definitions;
 use super::is_volatile;
 use crate::plan::size::{NODE_BYTES, expr_bytes};
 use crate::plan::{
-    Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, LateralJoin, LogicalOp, LogicalPlan,
-    OuterJoin, PlanExpr, RecursiveCte, WindowCall,
+    Aggregation, ColumnId, ColumnInfo, ColumnSet, Expr, Function, LateralJoin, LogicalOp,
+    LogicalPlan, OuterJoin, PlanExpr, RecursiveCte, WindowCall,
 };
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -287,7 +287,7 @@ fn is_correlated_with(expr: &PlanExpr, source: &LogicalPlan) -> bool {
 /// Moves each condition that reads a single input to that input. A volatile condition becomes a
 /// filter above the join, so that it is evaluated once per joined row, as it would be in WHERE.
 fn push_into_inner_join(
-    inputs: Vec<LogicalPlan>,
+    mut inputs: Vec<LogicalPlan>,
     on: Vec<PlanExpr>,
     context: RewriteContext<'_>,
 ) -> Rewritten {
@@ -316,11 +316,35 @@ fn push_into_inner_join(
             None => join_filters.push(condition),
         }
     }
+    for input in &mut inputs {
+        reduce_left_joins(input, &join_filters);
+    }
     let inputs = inputs
         .into_iter()
         .zip(pushed)
         .map(|(input, pushed)| push_conditions(input, pushed, context));
     Rewritten { operation: LogicalOp::InnerJoin(inputs.collect(), join_filters), retained }
+}
+
+/// Turns each LEFT join at the top of `plan` into an inner join, if one of the `conditions` above
+/// the plan rejects the rows that it pads with NULLs. Those conditions themselves stay where they are.
+fn reduce_left_joins(plan: &mut LogicalPlan, conditions: &[PlanExpr]) {
+    match &mut plan.operation {
+        LogicalOp::InnerJoin(inputs, _) => {
+            inputs.iter_mut().for_each(|input| reduce_left_joins(input, conditions));
+        }
+        LogicalOp::OuterJoin(join) if !join.full => {
+            reduce_left_joins(&mut join.left, conditions);
+            let padded = ColumnSet::from_columns(&join.right.columns);
+            if conditions.iter().any(|condition| rejects_nulls(condition, &padded))
+                && let LogicalOp::OuterJoin(join) =
+                    core::mem::replace(&mut plan.operation, LogicalOp::Values(Vec::new()))
+            {
+                plan.operation = LogicalOp::InnerJoin(alloc::vec![join.left, join.right], join.on);
+            }
+        }
+        _ => {}
+    }
 }
 
 fn push_into_outer_join(
@@ -390,9 +414,27 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
     fn is_forced_null(expr: &PlanExpr, columns: &ColumnSet) -> bool {
         match expr {
             Expr::Column(id) => columns.contains(*id),
-            Expr::Negate(operand) | Expr::Cast(operand, _) | Expr::Coerce(operand, _) => {
-                is_forced_null(operand, columns)
+            Expr::Negate(operand)
+            | Expr::Not(operand)
+            | Expr::Cast(operand, _)
+            | Expr::Coerce(operand, _) => is_forced_null(operand, columns),
+            Expr::Compare(_, operands) => {
+                let (left, right) = &**operands;
+                is_forced_null(left, columns) || is_forced_null(right, columns)
             }
+            Expr::Between { operands, .. } => {
+                let (tested, ..) = &**operands;
+                is_forced_null(tested, columns)
+            }
+            Expr::In { operand, list, .. } => !list.is_empty() && is_forced_null(operand, columns),
+            Expr::Like(operands, _) => {
+                let (text, ..) = &**operands;
+                is_forced_null(text, columns)
+            }
+            Expr::Call(
+                Function::Abs | Function::Length | Function::Lower | Function::Upper,
+                args,
+            ) => args.iter().any(|arg| is_forced_null(arg, columns)),
             // A chain of binary operators, such as `a + b - c`.
             Expr::Chain { first, rest } => {
                 is_forced_null(first, columns)
@@ -402,25 +444,12 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
         }
     }
     match condition {
-        Expr::Compare(_, operands) => {
-            let (left, right) = &**operands;
-            is_forced_null(left, columns) || is_forced_null(right, columns)
-        }
-        Expr::Between { operands, negated: false } => {
-            let (tested, ..) = &**operands;
-            is_forced_null(tested, columns)
-        }
-        Expr::In { operand, list, .. } => !list.is_empty() && is_forced_null(operand, columns),
         Expr::InKeys(operands, _) => {
             operands.iter().any(|operand| is_forced_null(operand, columns))
         }
         Expr::IsNull { operand, negated: true } => is_forced_null(operand, columns),
-        Expr::Like(operands, _) => {
-            let (text, ..) = &**operands;
-            is_forced_null(text, columns)
-        }
         Expr::And(terms) => terms.iter().any(|term| rejects_nulls(term, columns)),
         Expr::Or(terms) => terms.iter().all(|term| rejects_nulls(term, columns)),
-        _ => false,
+        _ => is_forced_null(condition, columns),
     }
 }

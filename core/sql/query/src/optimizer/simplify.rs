@@ -57,6 +57,20 @@ fn constant_truth(condition: &PlanExpr) -> Option<bool> {
     }
 }
 
+/// The condition that is true exactly where `condition` is false, with the NOT moved inwards until
+/// it reveals an equality or meets anything else. For example, `a <> 1 OR b` gives `a = 1 AND NOT b`.
+fn negated(condition: PlanExpr) -> PlanExpr {
+    match condition {
+        Expr::Not(operand) => *operand,
+        Expr::And(terms) => Expr::Or(terms.into_iter().map(negated).collect()),
+        Expr::Or(terms) => Expr::And(terms.into_iter().map(negated).collect()),
+        Expr::Compare(Comparison::NotEqual, operands) => Expr::Compare(Comparison::Equal, operands),
+        Expr::In { operand, list, negated: true } => Expr::In { operand, list, negated: false },
+        Expr::IsNull { operand, negated } => Expr::IsNull { operand, negated: !negated },
+        other => Expr::Not(other.into()),
+    }
+}
+
 /// Whether the cast returns every value unchanged.
 fn is_identity_cast(from: Type, to: Type) -> bool {
     matches!(
@@ -64,6 +78,8 @@ fn is_identity_cast(from: Type, to: Type) -> bool {
         (Type::SmallInt | Type::Integer, Type::Integer)
             | (Type::SmallInt | Type::Integer | Type::BigInt, Type::BigInt)
             | (Type::Text | Type::Varchar(_) | Type::Uuid, Type::Text)
+            | (Type::Text | Type::Varchar(_), Type::Varchar(None))
+            | (Type::Decimal(_), Type::Decimal(None))
     ) || from == to
 }
 
@@ -124,7 +140,7 @@ impl Simplifier<'_> {
     }
 
     /// Preserves the rows for which `condition` is true, but may exchange false and NULL. That
-    /// would be wrong under NOT, so this function does not descend into a negation.
+    /// would be wrong under NOT, so this function descends only into a negation that it can remove.
     fn simplify_condition(&self, condition: &mut PlanExpr) {
         self.simplify_value(condition);
         match condition {
@@ -133,6 +149,22 @@ impl Simplifier<'_> {
             }
             Expr::Or(terms) => {
                 *condition = self.simplify_and_join(core::mem::take(terms), Connective::Or);
+            }
+            Expr::Not(operand) => {
+                let was_double = matches!(**operand, Expr::Not(_));
+                *condition = negated(take(operand));
+                if was_double || !matches!(condition, Expr::Not(_)) {
+                    self.simplify_condition(condition);
+                }
+            }
+            Expr::Compare(Comparison::Equal, operands)
+                if matches!(
+                    **operands,
+                    (Expr::Compare(..), Expr::Literal(Value::Boolean(true)))
+                ) =>
+            {
+                *condition = take(&mut operands.0);
+                self.simplify_condition(condition);
             }
             Expr::IsTruth { operand, truth: true, negated: false } => {
                 *condition = take(operand);

@@ -2,11 +2,13 @@
 //!
 //! Each part of the plan that keeps the statement from one shard becomes a *finding*, with the most
 //! specific remedy that applies. `rows` has the findings on how rows are found and joined, and
-//! `writes` those on side effects and refusals. The most serious ones make up the explanation.
+//! `writes` those on side effects and refusals. `changes` has those on a statement that the target
+//! accepts, but does not run as its author means. The most serious ones make up the explanation.
 //!
 //! For example, if `orders` is sharded by `customer_id`, a lookup by its primary key `id` goes to
 //! every shard. The advice is to pass `customer_id` along with `id` and to filter by both.
 
+mod changes;
 mod rows;
 mod writes;
 
@@ -25,11 +27,14 @@ pub struct Explanation {
     pub remedy: String,
     /// False if the statement needs one shard and can stay as it is.
     pub needs_attention: bool,
+    /// Whether the statement would fail or change its meaning unless the remedy is applied. The
+    /// route then describes the statement after that change.
+    pub must_change: bool,
 }
 
 /// One problem of a statement and the change that solves it.
 struct Finding {
-    /// The route that the statement would have with this problem alone.
+    /// The route that the statement would have with this problem alone, which ranks the finding.
     route: Route,
     problem: String,
     change: String,
@@ -47,7 +52,10 @@ impl Router<'_> {
     #[must_use]
     pub fn explain(&self, shape: &Shape, plan: &Plan) -> Explanation {
         let explainer = Explainer { router: self, shape, plan };
-        let mut findings = explainer.write_findings();
+        let mut findings = explainer.required_changes();
+        let must_change = !findings.is_empty();
+        findings.extend(explainer.write_findings());
+        findings.extend(explainer.needless_locks());
         findings.extend(explainer.row_findings());
         findings.sort_by_key(|finding| Reverse(finding.route));
         let route = plan.route();
@@ -58,6 +66,7 @@ impl Router<'_> {
                 reason: explainer.why_local(),
                 remedy,
                 needs_attention: false,
+                must_change,
             };
         }
         let (mut problems, mut changes) = (Vec::new(), Vec::new());
@@ -70,7 +79,7 @@ impl Router<'_> {
             }
         }
         let (reason, remedy) = (problems.join(" "), changes.join(" "));
-        Explanation { route, reason, remedy, needs_attention: true }
+        Explanation { route, reason, remedy, needs_attention: true, must_change }
     }
 }
 

@@ -2,8 +2,9 @@
 
 use super::{Explainer, Finding};
 use crate::shape::{Access, Binding, Operation};
-use crate::{ColumnKind, Joins, Keys, Reach, Refusal, Route, Step};
+use crate::{Index, Joins, Keys, Reach, Refusal, Route, Step};
 use alloc::{format, string::String, vec::Vec};
+use shardlab_sql_value::Type;
 
 impl Explainer<'_> {
     pub(super) fn row_findings(&self) -> Vec<Finding> {
@@ -94,7 +95,22 @@ impl Explainer<'_> {
             !key_columns.is_empty() && key_columns.iter().all(|&column| self.gives(access, column));
         let is_stated =
             |&column: &usize| access.constants.iter().any(|constant| constant.column == column);
-        if is_implied && key_columns.iter().all(is_stated) {
+        let has_key = |columns: &[usize]| key_columns.iter().any(|column| columns.contains(column));
+        if is_implied && has_key(&access.converted) {
+            let problem = format!(
+                "{} is converted to another type before it is compared, so {target} asks every \
+                 shard.",
+                self.qualified_key(access)
+            );
+            (
+                problem,
+                format!("Cast the value to the type of {key}, and leave the column as it is."),
+            )
+        } else if has_key(&access.null_tests) && !self.router.abilities.routes_null_keys {
+            let problem =
+                format!("{target} has no shard for a {key} that is NULL, and asks every shard.");
+            (problem, format!("Give those rows a reserved value of {key}, and search for that."))
+        } else if is_implied && key_columns.iter().all(is_stated) {
             let problem = format!(
                 "{target} does not combine a list with the other columns of the key {}, and asks \
                  every shard.",
@@ -150,6 +166,10 @@ impl Explainer<'_> {
         let mut given: Vec<usize> =
             (0..table.columns.len()).filter(|&column| self.gives(access, column)).collect();
         given.sort_by_key(|&column| &table.columns[column].name);
+        let is_partial_match = |index: &Index| {
+            let is_searched = index.columns.first().is_some_and(|column| given.contains(column));
+            index.is_global && index.is_partial && is_searched
+        };
         let is_write = self.shape.accesses.iter().any(|other| other.operation != Operation::Read);
         let gives_any_value = self.shape.classes.iter().any(|binding| *binding != Binding::Free);
 
@@ -157,6 +177,12 @@ impl Explainer<'_> {
             format!("Only some branches of the OR give {key}; run those as a separate statement.")
         } else if includes_key(&access.ranges) {
             format!("Hashing scatters a range of {key}; list its values with IN if they are few.")
+        } else if let Some(index) = table.indexes.iter().find(|index| is_partial_match(index)) {
+            format!(
+                "The global index on {} is partial, and only a complete one counts as a route. \
+                 Remove its WHERE condition, or add {filter}.",
+                self.columns(access, &index.columns)
+            )
         } else if let Some(columns) = table.unique_key(|column| given.contains(&column)) {
             self.unique_search_remedy(access, columns)
         } else if let Some(source) = self.source_of_key(access) {
@@ -183,8 +209,8 @@ impl Explainer<'_> {
         let (key, filter) = (self.key(access), self.key_filter(access));
         let searched = self.columns(access, columns);
         let is_id = |&column: &usize| {
-            let kind = self.router.table(access).columns[column].kind;
-            matches!(kind, ColumnKind::Integer | ColumnKind::Uuid)
+            let data_type = self.router.table(access).columns[column].data_type;
+            data_type.is_some_and(|data_type| data_type.is_integer() || data_type == Type::Uuid)
         };
         if columns.iter().all(is_id) && !self.router.is_key_unique(access) {
             format!("Pass {key} along with {searched}, and add {filter}.")

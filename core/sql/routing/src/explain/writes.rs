@@ -9,9 +9,9 @@ impl Explainer<'_> {
     pub(super) fn write_findings(&self) -> Vec<Finding> {
         let refusals = self.plan.refusals.iter().map(|&refusal| self.refusal(refusal));
         let side_effects = self.plan.side_effects.iter().map(|effect| self.side_effect(effect));
-        let warnings = self.shape.accesses.iter().enumerate().filter_map(|(position, access)| {
-            self.missing_backfill(access).or_else(|| self.restated_key(position, access))
-        });
+        let accesses = self.shape.accesses.iter().enumerate();
+        let warnings =
+            accesses.filter_map(|(position, access)| self.restated_key(position, access));
         refusals.chain(side_effects).chain(warnings).collect()
     }
 
@@ -28,6 +28,15 @@ impl Explainer<'_> {
                 );
                 (problem, self.join_remedy(left, right))
             }
+            Refusal::Correlation { outer, access } => (
+                format!(
+                    "{target} refuses a correlated subquery on {}, because its rows can be on other \
+                     shards than those of {}.",
+                    self.name(&accesses[access]),
+                    self.name(&accesses[outer])
+                ),
+                "Write the subquery as a join or as a plain EXISTS, or run it separately.".into(),
+            ),
             Refusal::KeyUpdate { access } => (
                 format!("{target} refuses to assign {}.", self.assigned_key(&accesses[access])),
                 self.key_update_remedy(&accesses[access]),
@@ -45,8 +54,7 @@ impl Explainer<'_> {
                      indexes of the shards.",
                     self.name(&accesses[access])
                 ),
-                "Use ON CONFLICT DO NOTHING without a target, followed by an UPDATE if needed."
-                    .into(),
+                self.upsert_remedy(&accesses[access]),
             ),
             Refusal::Grouping { access } => (
                 format!(
@@ -178,18 +186,6 @@ impl Explainer<'_> {
         }
     }
 
-    /// The problem of an INSERT that does not know yet of a backfilled key.
-    fn missing_backfill(&self, access: &Access) -> Option<Finding> {
-        self.router.lacks_backfilled_key(access).then(|| Finding {
-            route: Route::OneShard,
-            problem: format!(
-                "The insert lacks the new column {}, and would fail after the migration.",
-                self.qualified_key(access)
-            ),
-            change: format!("Supply {}, with the value that the parent row has.", self.key(access)),
-        })
-    }
-
     /// The problem of an assignment to the shard key that succeeds only while it changes nothing.
     fn restated_key(&self, position: usize, access: &Access) -> Option<Finding> {
         let is_tolerated = self.router.abilities.key_updates != KeyUpdates::Move
@@ -209,7 +205,10 @@ impl Explainer<'_> {
     /// The columns of the shard key that an access assigns.
     fn assigned_key_columns(&self, access: &Access) -> String {
         let mut assigned = self.key_columns(access).to_vec();
-        assigned.retain(|column| access.updated.contains(column));
+        assigned.retain(|column| {
+            access.updated.contains(column)
+                || access.assignments.iter().any(|item| item.column == *column)
+        });
         self.columns(access, &assigned)
     }
 

@@ -18,8 +18,9 @@ mod refusals;
 mod writes;
 
 use crate::shape::{Access, Operation, Shape};
-use crate::{Abilities, Layout, Route, Schema, Sharding, Table};
-use alloc::vec::Vec;
+use crate::values::value_hashes;
+use crate::{Abilities, KeyUpdates, Layout, Route, Schema, Sharding, Table};
+use alloc::{string::String, vec::Vec};
 
 /// Routes statements under one design on one target.
 #[derive(Clone, Copy)]
@@ -110,6 +111,8 @@ pub enum SideEffectKind {
 pub enum Refusal {
     /// Two accesses are joined, but not on the keys of co-located tables.
     Join { left: usize, right: usize },
+    /// The access is in a correlated subquery, and needs other shards than the access `outer`.
+    Correlation { outer: usize, access: usize },
     /// The access assigns its shard key.
     KeyUpdate { access: usize },
     /// The access updates or deletes without its shard key.
@@ -294,6 +297,24 @@ impl<'a> Router<'a> {
         let lacks_key =
             |sharding: &Sharding| sharding.is_backfilled && sharding.key.iter().any(is_omitted);
         access.operation == Operation::Insert && self.sharding(access).is_some_and(lacks_key)
+    }
+
+    /// Whether the arguments of a call show that an UPDATE gives the shard key another value than
+    /// its filter does, on a target that cannot move a row.
+    pub(crate) fn fails_to_move_row(
+        &self,
+        shape: &Shape,
+        access: &Access,
+        arguments: &[String],
+    ) -> bool {
+        let key = self.sharding(access).map_or(&[][..], |sharding| &sharding.key);
+        let mut assigned = access.assignments.iter().filter(|item| key.contains(&item.column));
+        self.abilities.key_updates != KeyUpdates::Move
+            && assigned.any(|item| {
+                let old = value_hashes(shape.binding(access, item.column), arguments);
+                let new = value_hashes(&item.value, arguments);
+                !old.is_empty() && !new.is_empty() && old != new
+            })
     }
 
     /// Whether an UPDATE or an upsert may change the access's shard key.

@@ -53,11 +53,15 @@ impl<'a> Router<'a> {
         if access.operation == Operation::Insert {
             return self.insert_reach(shape, access, sharding);
         }
-        if let Some(keys) = self.given_values(shape, access, &sharding.key) {
+        if let Some(keys) = self.given_keys(shape, access, sharding) {
             return Reach::Key(keys);
         }
         let index_reach = self.searchable_indexes(access, sharding).find_map(|index| {
             let values = self.given_values(shape, access, index.columns)?;
+            // A global index has no entries for NULL.
+            if lists_null(access, index.columns, values) {
+                return None;
+            }
             Some(index.reach(values))
         });
         match index_reach {
@@ -91,6 +95,23 @@ impl<'a> Router<'a> {
             && bindings().any(|binding| *binding == Binding::Constant);
         let is_one_key = bindings().all(Binding::is_one_value) && !generates_keys;
         Reach::Key(if is_one_key { Keys::One } else { Keys::Several })
+    }
+
+    /// The number of shard keys that the statement gives, where NULL may count as a value.
+    fn given_keys(&self, shape: &Shape, access: &Access, sharding: &Sharding) -> Option<Keys> {
+        let key = &sharding.key;
+        if !self.abilities.routes_null_keys {
+            let keys = self.given_values(shape, access, key)?;
+            return (!lists_null(access, key, keys)).then_some(keys);
+        }
+        if !key.iter().any(|column| access.null_filters.contains(column)) {
+            return self.given_values(shape, access, key);
+        }
+        let has_one_value = |column: &usize| {
+            access.null_filters.contains(column)
+                || self.given_values(shape, access, &[*column]) == Some(Keys::One)
+        };
+        key.iter().all(has_one_value).then_some(Keys::One)
     }
 
     /// The number of values that the target knows for `columns` before it reads any row; `None` if
@@ -128,7 +149,8 @@ impl<'a> Router<'a> {
             return None;
         }
         let needs_constant = self.abilities.joins == Joins::OnCoordinator
-            || (self.abilities.materializes_ctes && access.is_materialized);
+            || (self.abilities.materializes_ctes && access.is_materialized)
+            || (!self.abilities.routes_converted_keys && access.converted.contains(&column));
         if needs_constant && access.operation != Operation::Insert {
             let constant = access.constants.iter().find(|constant| constant.column == column)?;
             return Some(constant.class);
@@ -201,6 +223,9 @@ impl<'a> Router<'a> {
     fn joined_reach(&self, shape: &Shape, reaches: &[Reach], position: usize) -> Option<Reach> {
         let access = &shape.accesses[position];
         let sharding = self.sharding(access)?;
+        if !self.abilities.filters_full_joins && !access.fully_joined.is_empty() {
+            return None;
+        }
         if let Some(Supply { source, keys }) = self.supply(shape, reaches, position, &sharding.key)
         {
             let is_colocated = self.are_joined_on_keys(access, &shape.accesses[source]);
@@ -290,6 +315,11 @@ impl SearchableIndex<'_> {
         let keys = if self.is_selective { values } else { Keys::Several };
         Reach::Index { column: self.columns[0], keys }
     }
+}
+
+/// Whether NULL is among the `values` of `columns`, as in `a = $1 OR a IS NULL`.
+fn lists_null(access: &Access, columns: &[usize], values: Keys) -> bool {
+    values == Keys::Several && columns.iter().any(|column| access.null_tests.contains(column))
 }
 
 /// Whether an access selects only a part of its table. Looking up a key for every row of a whole

@@ -17,6 +17,9 @@ impl Router<'_> {
         if abilities.joins == Joins::ColocatedOnly {
             refusals.extend(self.join_across_sites(shape, plan));
         }
+        if !abilities.correlates_across_shards {
+            refusals.extend(self.correlation_across_sites(shape, plan));
+        }
         for (position, (access, step)) in shape.accesses.iter().zip(&plan.steps).enumerate() {
             refusals.extend(self.access_refusals(position, access, step.reach));
         }
@@ -34,7 +37,7 @@ impl Router<'_> {
     fn access_refusals(&self, position: usize, access: &Access, reach: Reach) -> Vec<Refusal> {
         let abilities = self.abilities;
         let mut refusals = Vec::new();
-        if self.assigns_key(access) && !self.may_assign_key(reach) {
+        if self.refuses_key_assignment(access, reach) {
             refusals.push(Refusal::KeyUpdate { access: position });
         }
         let changes_rows = matches!(access.operation, Operation::Update | Operation::Delete);
@@ -67,13 +70,39 @@ impl Router<'_> {
         })
     }
 
-    fn may_assign_key(&self, reach: Reach) -> bool {
+    fn refuses_key_assignment(&self, access: &Access, reach: Reach) -> bool {
+        let key = self.sharding(access).map_or(&[][..], |sharding| &sharding.key);
+        let mut assigned = access.assignments.iter().filter(|item| key.contains(&item.column));
         match self.abilities.key_updates {
-            KeyUpdates::Move | KeyUpdates::FailIfMoved => true,
-            // The assigned value is assumed to be the one in the filter; see the parent module.
-            KeyUpdates::OnlyRestated => reach == Reach::Key(Keys::One),
-            KeyUpdates::Refused => false,
+            KeyUpdates::Move | KeyUpdates::FailIfMoved => false,
+            // One assigned value is assumed to be the one in the filter; see the parent module.
+            KeyUpdates::OnlyRestated => {
+                let may_be_restated = reach == Reach::Key(Keys::One)
+                    && assigned.all(|item| item.value.is_one_value());
+                self.assigns_key(access) && !may_be_restated
+            }
+            KeyUpdates::NeverAssigned => self.assigns_key(access) || assigned.next().is_some(),
+            KeyUpdates::Refused => self.assigns_key(access),
         }
+    }
+
+    /// The first access in a correlated subquery, other than a plain EXISTS, that shares its shards
+    /// with none of the tables outside the subquery.
+    fn correlation_across_sites(&self, shape: &Shape, plan: &Plan) -> Option<Refusal> {
+        let sites = self.joined_sites(shape, plan);
+        let placed = (0..shape.accesses.len()).filter(|&position| sites[position].is_some());
+        placed.clone().find_map(|position| {
+            let access = &shape.accesses[position];
+            // Only a correlated subquery has the block of the query around it.
+            let mut outside = placed.clone().filter(|&other| {
+                let other = &shape.accesses[other];
+                other.block == access.block && other.subquery < access.subquery
+            });
+            let outer = outside.clone().next()?;
+            let is_refused =
+                !access.is_in_semi_join && outside.all(|other| sites[other] != sites[position]);
+            is_refused.then_some(Refusal::Correlation { outer, access: position })
+        })
     }
 
     /// The first two sharded accesses of one query block that need different shards.

@@ -3,8 +3,8 @@
 //! An equality can route a statement to a shard only if every matching row satisfies it. An AND
 //! implies the equalities of all its operands, but an OR restricts a column only if every branch
 //! does. For example, `a = $1 OR a = $2` limits `a` to a list of two values, whereas `a = $1 OR b =
-//! $2` limits neither column. A condition that is not recognized implies nothing, and is only
-//! searched for subqueries.
+//! $2` limits neither column. A NOT is moved inwards by De Morgan's laws, so `NOT (a <> $1)` gives
+//! `a`. A condition that is not recognized implies nothing, and is only searched for subqueries.
 //!
 //! Conditions relate terms, which the parent module defines. To *equate* two terms records that
 //! they are equal, which can route the statement. To *associate* them only notes which column a
@@ -14,10 +14,11 @@
 //! The crate root defines *access*.
 
 use super::Binding;
+use super::casts::{CastEffect, cast_effect, cast_type, compares_unconverted};
 use super::classes::{Classes, EqualTerms, TermId};
-use super::expression::as_composite;
+use super::expression::{as_composite, calls, is_aggregate};
+use super::literals::value_of;
 use super::walker::{Result, Walker, column_terms, not_in_schema};
-use crate::ColumnKind;
 use alloc::{
     collections::{BTreeMap, BTreeSet},
     vec,
@@ -26,14 +27,17 @@ use alloc::{
 use shardlab_sql_syntax::ast::{
     ChainLink, CompositeExpr, Expr, ExprKind, Ident, QuantifiedOperator, Query, ROW_ID_QUALIFIER,
 };
-use shardlab_sql_value::Type;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
+use shardlab_sql_value::{Type, Value};
 
 /// Names that a condition may use although the schema has no such column.
 const SYSTEM_COLUMNS: [&str; 6] = ["ctid", "oid", "tableoid", "user", "xmax", "xmin"];
 
 /// The equalities that hold whenever a condition is true.
 type Equalities = Vec<EqualTerms>;
+
+/// `Walker::implied` or `Walker::implied_by_negation`.
+type Implication<'a> = fn(&mut Walker<'a>, &Expr) -> Result<Equalities>;
 
 /// Equates two rows field by field.
 fn equate_fields(left: &[TermId], right: &[TermId]) -> Equalities {
@@ -48,9 +52,15 @@ fn opaque_if(is_opaque: bool, mut equalities: Equalities) -> Equalities {
     equalities
 }
 
-/// The type to which an expression casts its operand; `None` if it is no cast to a built-in type.
-fn cast_type(expr: &Expr) -> Option<Type> {
-    if let ExprKind::Cast(_, type_name) = &expr.kind { type_name.builtin() } else { None }
+fn is_boolean(expr: &Expr, truth: bool) -> bool {
+    value_of(expr) == Some(&Value::Boolean(truth))
+}
+
+/// The operands of a comparison by `operator`; `None` for any other expression.
+fn compared(expr: &Expr, operator: Comparison) -> Option<[&Expr; 2]> {
+    let ExprKind::Chain(left, rest) = &expr.kind else { return None };
+    let [ChainLink { op, operand: right }] = &rest[..] else { return None };
+    (*op == BinaryOp::Compare(operator)).then_some([left, right])
 }
 
 /// Whether the expression is an unqualified name in quotes. The parser removes the quotes from the
@@ -60,26 +70,40 @@ fn is_quoted_name(expr: &Expr) -> bool {
     (name.span.end - name.span.start) as usize > name.text.len()
 }
 
-impl Walker<'_> {
+impl<'a> Walker<'a> {
     /// Records the equalities that a WHERE or ON condition implies.
     pub(super) fn record_condition(&mut self, condition: &Expr) -> Result<()> {
-        for equality in self.implied(condition)? {
-            self.classes.equate(equality);
+        self.reduce_joins_by_condition(condition)?;
+        let equalities = self.implied(condition)?;
+        self.record_equalities(&equalities)
+    }
+
+    pub(super) fn record_equalities(&mut self, equalities: &[EqualTerms]) -> Result<()> {
+        for &equality in equalities {
+            if !self.classes.terms[equality.right].is_null {
+                self.reduce_joins_by_equality(equality)?;
+                self.classes.equate(equality);
+            } else if self.classes.is_filtered(equality.left) {
+                // NULL equals nothing, so it neither passes through a join nor identifies a row.
+                self.classes.mark(equality.left, |access| &mut access.null_filters);
+            }
         }
         Ok(())
     }
 
-    /// Like `record_condition`, for the ON condition of an outer join.
-    pub(super) fn record_outer_join(&mut self, condition: &Expr) -> Result<()> {
-        let equalities = self.implied(condition)?;
-        for &equality in &equalities {
-            self.classes.equate(equality);
+    /// Walks the HAVING clause of a query with a plain GROUP BY. A part without an aggregate keeps
+    /// or removes whole groups, so planners treat it as a part of WHERE.
+    pub(super) fn record_having(&mut self, condition: &Expr) -> Result<()> {
+        if let ExprKind::And(parts) = &condition.kind {
+            let mut parts = parts.iter();
+            return self.nested(|walker| parts.try_for_each(|part| walker.record_having(part)));
         }
-        // The keys are noted last, because the join's own values must not pass through them.
-        for equality in equalities {
-            self.classes.add_outer_join_key(equality);
+        if calls([condition], is_aggregate) {
+            return self.visit([condition]);
         }
-        Ok(())
+        // MySQL also allows the aliases of output columns here.
+        self.has_unknown_columns = true;
+        self.record_condition(condition)
     }
 
     /// Returns the equalities of a condition without recording them, since it may be a branch of an
@@ -87,9 +111,22 @@ impl Walker<'_> {
     fn implied(&mut self, condition: &Expr) -> Result<Equalities> {
         let first_term = self.classes.terms.len();
         let equalities = self.nested(|walker| match &condition.kind {
-            ExprKind::And(operands) => Ok(walker.implied_by_each(operands)?.concat()),
-            ExprKind::Or(branches) => walker.disjunction(branches),
+            ExprKind::And(operands) => Ok(walker.apply(Self::implied, operands)?.concat()),
+            ExprKind::Or(branches) => {
+                // An ORM writes FALSE for an empty list, and no row matches through that branch.
+                let possible = branches.iter().filter(|branch| !is_boolean(branch, false));
+                match possible.collect::<Vec<_>>()[..] {
+                    [only] => walker.implied(only),
+                    ref branches => walker.disjunction(Self::implied, branches),
+                }
+            }
+            ExprKind::Not(operand) => walker.implied_by_negation(operand),
             ExprKind::Chain(left, rest) => match &rest[..] {
+                [ChainLink { op: BinaryOp::Compare(Comparison::Equal), operand: right }]
+                    if is_boolean(right, true) && compared(left, Comparison::Equal).is_some() =>
+                {
+                    walker.implied(left)
+                }
                 [ChainLink { op: BinaryOp::Compare(Comparison::Equal), operand: right }] => {
                     walker.membership(left, [right])
                 }
@@ -103,11 +140,7 @@ impl Walker<'_> {
             ExprKind::IsDistinct { left, right, negated: true } => {
                 Ok(opaque_if(true, walker.membership(left, [&**right])?))
             }
-            ExprKind::IsNull { operand, negated: false } => {
-                let term = walker.term(operand)?;
-                walker.classes.mark(term, |access| &mut access.null_tests);
-                Ok(Vec::new())
-            }
+            ExprKind::IsNull { operand, negated: false } => walker.null_test(operand),
             ExprKind::Between { operand, low, high, negated: false } => {
                 walker.mark_range(operand, &[low, high])
             }
@@ -117,12 +150,11 @@ impl Walker<'_> {
             }
             // The subquery records its own conditions, which may also filter the outer tables.
             ExprKind::Exists(query) => {
+                let (first_access, subquery) = (walker.access_count(), walker.last_number + 1);
                 walker.exists_query(query)?;
-                Ok(Vec::new())
-            }
-            // Planners turn NOT EXISTS into a join, into which the outer values pass.
-            ExprKind::Not(operand) if let ExprKind::Exists(query) = &operand.kind => {
-                walker.preserving_rows(|walker| walker.exists_query(query))?;
+                for access in &mut walker.classes.shape.accesses[first_access..] {
+                    access.is_in_semi_join |= access.subquery == subquery;
+                }
                 Ok(Vec::new())
             }
             _ => walker.other_condition(condition),
@@ -131,8 +163,55 @@ impl Walker<'_> {
         equalities
     }
 
-    fn implied_by_each(&mut self, conditions: &[Expr]) -> Result<Vec<Equalities>> {
-        conditions.iter().map(|condition| self.implied(condition)).collect()
+    /// The equalities that hold whenever `condition` is false.
+    fn implied_by_negation(&mut self, condition: &Expr) -> Result<Equalities> {
+        let first_term = self.classes.terms.len();
+        let equalities = self.nested(|walker| match &condition.kind {
+            ExprKind::Not(operand) => walker.implied(operand),
+            ExprKind::Or(operands) => {
+                Ok(walker.apply(Self::implied_by_negation, operands)?.concat())
+            }
+            ExprKind::And(branches) => {
+                walker.disjunction(Self::implied_by_negation, &Vec::from_iter(branches))
+            }
+            ExprKind::InList { operand, list, negated: true } => walker.membership(operand, list),
+            ExprKind::IsNull { operand, negated: true } => walker.null_test(operand),
+            // Planners turn NOT EXISTS into a join, into which the outer values pass.
+            ExprKind::Exists(query) => {
+                walker.preserving_rows(|walker| walker.exists_query(query))?;
+                Ok(Vec::new())
+            }
+            _ if let Some([left, right]) = compared(condition, Comparison::NotEqual) => {
+                walker.membership(left, [right])
+            }
+            _ => walker.visit([condition]).map(|()| Vec::new()),
+        });
+        self.classes.end_predicate(first_term);
+        equalities
+    }
+
+    /// The equalities of each of the `conditions`.
+    fn apply<'e>(
+        &mut self,
+        implication: Implication<'a>,
+        conditions: impl IntoIterator<Item = &'e Expr>,
+    ) -> Result<Vec<Equalities>> {
+        conditions.into_iter().map(|condition| implication(self, condition)).collect()
+    }
+
+    /// Handles `operand IS NULL` like an equality with NULL, which has a shard as any value does.
+    /// On the padded side of an outer join, the test instead asks for the rows without a partner,
+    /// and finding those takes the whole table.
+    fn null_test(&mut self, operand: &Expr) -> Result<Equalities> {
+        let term = self.term(operand)?;
+        self.classes.mark(term, |access| &mut access.null_tests);
+        let column = self.classes.terms[term].column;
+        if column.is_none_or(|column| self.outer_joins.is_padded(column.access)) {
+            return Ok(Vec::new());
+        }
+        let null = self.classes.add_null();
+        self.classes.fold(/* operands */ &[], null);
+        Ok(vec![EqualTerms::new(term, null)])
     }
 
     /// Handles `x = ANY (array)`. Any other condition yields no equalities.
@@ -143,7 +222,9 @@ impl Walker<'_> {
         {
             self.reject_missing_column(left)?;
             let equality = EqualTerms::new(self.term(left)?, self.elements(right)?);
-            return Ok(opaque_if(self.is_converted(left, equality.left), vec![equality]));
+            let element_type = cast_type(right).and_then(Type::element);
+            let is_converted = self.mark_if_converted(left, equality.left, element_type);
+            return Ok(opaque_if(is_converted, vec![equality]));
         }
         self.visit([condition])?;
         Ok(Vec::new())
@@ -210,8 +291,10 @@ impl Walker<'_> {
         for item in list {
             let row = self.right_operand(item)?;
             if let ([field], [value]) = (&fields[..], &row[..]) {
-                converts_column |= self.converts_column(left, *field, item)
-                    || self.converts_column(item, *value, left);
+                let (field_type, value_type) =
+                    (self.type_of(left, *field), self.type_of(item, *value));
+                converts_column |= self.mark_if_converted(left, *field, value_type);
+                converts_column |= self.mark_if_converted(item, *value, field_type);
             }
             rows.push(row);
         }
@@ -219,21 +302,23 @@ impl Walker<'_> {
         Ok(opaque_if(converts_column, equate_fields(&fields, &values)))
     }
 
-    /// Whether `operand`, whose term is `term`, is a column that is converted before it is compared
-    /// with `other`. An integer is converted implicitly if `other` may have a fraction.
-    fn converts_column(&self, operand: &Expr, term: TermId, other: &Expr) -> bool {
-        let has_fraction = |target: Type| target.is_number() && !target.is_integer();
-        let is_integer = self.column_kind(term) == Some(ColumnKind::Integer);
-        self.is_converted(operand, term)
-            || (is_integer && cast_type(other).is_some_and(has_fraction))
+    /// The type of `expr`, whose term is `term`, if it is a cast or a column. A bare parameter takes
+    /// the type of whatever it is compared with.
+    fn type_of(&self, expr: &Expr, term: TermId) -> Option<Type> {
+        cast_type(expr).or_else(|| self.column_type(term))
     }
 
-    /// Whether `operand`, whose term is `term`, casts a column that holds numbers or timestamps.
-    /// The values stay equal, but to a planner the result is no longer the partition key.
-    fn is_converted(&self, operand: &Expr, term: TermId) -> bool {
-        use ColumnKind::{Fractional, Integer, Timestamp};
-        cast_type(operand).is_some()
-            && matches!(self.column_kind(term), Some(Integer | Fractional | Timestamp))
+    /// Whether `operand`, whose term is `term`, is a column that gets another type when it is
+    /// compared with a value of the type `other`. Such a column is marked as converted.
+    fn mark_if_converted(&mut self, operand: &Expr, term: TermId, other: Option<Type>) -> bool {
+        let Some(stored) = self.column_type(term) else { return false };
+        let compared = cast_type(operand).unwrap_or(stored);
+        let is_converted = cast_effect(stored, compared) != CastEffect::Relabels
+            || other.is_some_and(|other| !compares_unconverted(compared, other));
+        if is_converted {
+            self.classes.mark(term, |access| &mut access.converted);
+        }
+        is_converted
     }
 
     /// The equalities of `left IN (query)`, which pair its fields with the query's columns.
@@ -275,13 +360,22 @@ impl Walker<'_> {
 
     /// The equalities of an OR. A term that every branch equates with something equals one of those
     /// alternatives. A column that only some branches equate is marked as optional.
-    fn disjunction(&mut self, branches: &[Expr]) -> Result<Equalities> {
+    fn disjunction(
+        &mut self,
+        implication: Implication<'a>,
+        branches: &[&Expr],
+    ) -> Result<Equalities> {
         // For each term without a value, collect one alternative from each branch that has one.
         let mut alternatives: BTreeMap<TermId, Vec<TermId>> = BTreeMap::new();
         let first_subquery = self.classes.propagation.next_unit();
-        let by_branch = self.preserving_rows(|walker| walker.implied_by_each(branches))?;
+        let first_access = self.access_count();
+        let by_branch =
+            self.preserving_rows(|walker| walker.apply(implication, branches.iter().copied()))?;
         // A subquery under an OR cannot become a join.
         self.classes.propagation.separate_children(first_subquery);
+        for access in &mut self.classes.shape.accesses[first_access..] {
+            access.is_in_semi_join = false;
+        }
         let mut opaque_terms = BTreeSet::new();
         for branch in by_branch {
             // The term that this branch equates with each term, in both directions. A branch must

@@ -82,7 +82,7 @@ impl Walker<'_> {
                 CteBody::Write(statement) => {
                     let columns = self.separately(|walker| walker.statement(statement))?;
                     // The rest of the statement must not filter the write.
-                    self.classes.first_filtered = self.classes.shape.accesses.len();
+                    self.classes.first_filtered = self.access_count();
                     let columns = renamed(columns, &cte.column_aliases);
                     self.declare_cte(&cte.name.text, columns, Definition::Shared);
                 }
@@ -101,7 +101,7 @@ impl Walker<'_> {
             }
         };
         let unit = self.classes.propagation.next_unit();
-        let first_access = self.classes.shape.accesses.len();
+        let first_access = self.access_count();
         // The body cannot see the names that were declared after it.
         let later_ctes = self.ctes.split_off(position);
         if expansion.is_recursive {
@@ -122,7 +122,7 @@ impl Walker<'_> {
             self.fence(&columns, /* exempt */ &[])?;
             self.classes.shape.iterates = true;
         }
-        let access_count = self.classes.shape.accesses.len() - first_access;
+        let access_count = self.access_count() - first_access;
         let reference = Reference { offset: name.span.start, unit, first_access, access_count };
         self.plan_reference(position, &expansion, reference);
         Ok(renamed(columns, &expansion.column_aliases))

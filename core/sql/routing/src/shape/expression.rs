@@ -13,11 +13,11 @@
 //! The crate root defines *access*.
 
 use super::Binding;
+use super::casts::{CastEffect, cast_effect, cast_type};
 use super::classes::TermId;
 use super::literals::value_of;
 use super::rewrite::parameter_position;
 use super::walker::{Parameters, Result, Walker};
-use crate::ColumnKind;
 use alloc::{vec, vec::Vec};
 use shardlab_sql_syntax::ast::{
     ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query, Select, SelectItem, Subscript,
@@ -107,7 +107,15 @@ pub(super) fn outputs_call(select: &Select, is_wanted: fn(&FunctionCall) -> bool
         SelectItem::Expr(expr, _) => Some(expr),
         SelectItem::Star(..) => None,
     });
-    let mut pending: Vec<&Expr> = outputs.collect();
+    calls(outputs, is_wanted)
+}
+
+/// Whether one of `exprs` makes a call for which `is_wanted` holds, outside any subquery.
+pub(super) fn calls<'e>(
+    exprs: impl IntoIterator<Item = &'e Expr>,
+    is_wanted: fn(&FunctionCall) -> bool,
+) -> bool {
+    let mut pending = Vec::from_iter(exprs);
     while let Some(expr) = pending.pop() {
         match &expr.kind {
             ExprKind::Call(call) if is_wanted(call) => return true,
@@ -121,14 +129,7 @@ pub(super) fn outputs_call(select: &Select, is_wanted: fn(&FunctionCall) -> bool
 
 /// Whether an expression calls a volatile function, other than in a subquery.
 pub(super) fn is_volatile(expr: &Expr) -> bool {
-    match &expr.kind {
-        ExprKind::Call(call) => {
-            VOLATILE_FUNCTIONS.contains(&call.name.text.as_str())
-                || call.arguments.iter().any(is_volatile)
-        }
-        ExprKind::Cast(operand, _) => is_volatile(operand),
-        _ => operands(expr).into_iter().any(is_volatile),
-    }
+    calls([expr], |call| VOLATILE_FUNCTIONS.contains(&call.name.text.as_str()))
 }
 
 /// The direct subexpressions of an operator, from left to right except in a CASE.
@@ -197,20 +198,6 @@ pub(super) fn returns_set(call: &FunctionCall) -> bool {
             | "string_to_table"
             | "unnest"
     ) || (name.starts_with("json") && ENDINGS.iter().any(|ending| name.ends_with(ending)))
-}
-
-/// Whether a cast to `target` leaves the values of a column of this kind as they are.
-fn keeps_values(kind: ColumnKind, target: Type) -> bool {
-    match kind {
-        ColumnKind::Integer => target.is_number(),
-        ColumnKind::Fractional => target.is_number() && !target.is_integer(),
-        ColumnKind::Timestamp => matches!(target, Type::Timestamp | Type::TimestampTz),
-        ColumnKind::Uuid => target == Type::Uuid,
-        ColumnKind::Other => {
-            !target.is_number()
-                && !matches!(target, Type::Uuid | Type::Char(Some(_)) | Type::Varchar(Some(_)))
-        }
-    }
 }
 
 /// The expression as an operation on arrays or rows, if it is one.
@@ -286,14 +273,26 @@ impl Walker<'_> {
         literal
     }
 
-    /// The term of a cast. A cast stands for its column only if it keeps the values as they are
-    /// hashed. `created_at::date = $1` matches many values of `created_at`, and no planner derives
-    /// the shard of a number from the text in `id::text = $1`.
+    /// The term of a cast, which stands for its column unless it converts the values. For example,
+    /// `created_at::date = $1` matches many values of `created_at`.
     fn cast(&mut self, operand: &Expr, target: Option<Type>) -> Result<TermId> {
         let term = self.term(operand)?;
-        let converts = self.column_kind(term).zip(target);
-        let is_kept = converts.is_none_or(|(kind, target)| keeps_values(kind, target));
-        Ok(if is_kept { term } else { self.classes.add_conversion(term) })
+        let effect = self.column_type(term).zip(target).map(|(from, to)| cast_effect(from, to));
+        Ok(if effect == Some(CastEffect::Converts) {
+            self.classes.add_conversion(term)
+        } else {
+            term
+        })
+    }
+
+    /// The term of an output column. A condition on it no longer shows a cast that widens a column,
+    /// so such a cast counts as a conversion.
+    pub(super) fn output_term(&mut self, expr: &Expr) -> Result<TermId> {
+        let term = self.term(expr)?;
+        let types = self.column_type(term).zip(cast_type(expr));
+        let is_widened =
+            types.is_some_and(|(from, to)| cast_effect(from, to) == CastEffect::Widens);
+        Ok(if is_widened { self.classes.add_conversion(term) } else { term })
     }
 
     /// Walks a window, and notes its partition keys unless it inherits those of a named window.
@@ -358,12 +357,12 @@ impl Walker<'_> {
 
     /// Whether the term is a column of a numeric type.
     fn is_number(&self, term: TermId) -> bool {
-        matches!(self.column_kind(term), Some(ColumnKind::Integer | ColumnKind::Fractional))
+        self.column_type(term).is_some_and(Type::is_number)
     }
 
-    pub(super) fn column_kind(&self, term: TermId) -> Option<ColumnKind> {
+    pub(super) fn column_type(&self, term: TermId) -> Option<Type> {
         let origin = self.classes.origin(term)?;
-        Some(self.schema.tables()[origin.table].columns[origin.column].kind)
+        self.schema.tables()[origin.table].columns[origin.column].data_type
     }
 
     /// A term for the result of an operation: constant if each operand has one value, or else free.

@@ -4,11 +4,13 @@
 //! The kind of a join decides which tables its condition filters. An inner join filters both sides,
 //! just as WHERE does. An outer join keeps the unmatched rows of a side, so its condition must not
 //! give a value to that side. In `a LEFT JOIN b ON a.k = b.k AND b.k = $1`, the access to `b` needs
-//! one shard, but all of `a` is still read.
+//! one shard, but all of `a` is still read. The side that is kept is therefore walked first, even
+//! in a RIGHT JOIN, and the rest of the join cannot filter the accesses that were found before it.
 //!
 //! The parent module defines *term*.
 
 use super::classes::{EqualTerms, TermId};
+use super::outer_joins::Side;
 use super::query::{output_name, renamed};
 use super::subquery::planning;
 use super::walker::{Columns, NamedTerm, Result, Source, Walker, find_column};
@@ -23,32 +25,105 @@ use shardlab_sql_syntax::statement::CreateView;
 
 /// The equality that `USING (name)` states; `None` unless both sides have the column.
 fn common_column(left: &[Source], right: &[Source], name: &str) -> Option<EqualTerms> {
-    let find = |side: &[Source]| side.iter().find_map(|source| find_column(&source.columns, name));
+    let find = |side: &[Source]| {
+        let mut unmerged = side.iter().filter(|source| !source.is_merged);
+        unmerged.find_map(|source| find_column(&source.columns, name))
+    };
     Some(EqualTerms::new(find(left)?, find(right)?))
+}
+
+/// A table with the joins that follow it. Joins associate to the left, so each prefix of a chain is
+/// the left operand of the next join.
+#[derive(Clone, Copy)]
+struct JoinChain<'t> {
+    first: &'t TableRef,
+    joins: &'t [Join],
+}
+
+/// The positions at which the operands of a join begin among the current scope's sources.
+#[derive(Clone, Copy)]
+struct Operands {
+    left: usize,
+    right: usize,
 }
 
 impl Walker<'_> {
     /// Walks one item of FROM with the joins that follow it.
     pub(super) fn joined_tables(&mut self, tables: &TableWithJoins) -> Result<()> {
-        let left_start = self.sources().len();
-        self.table_ref(&tables.first)?;
-        for join in &tables.joins {
-            match join.kind {
-                // The condition of a LEFT JOIN filters only the right side, which `join` adds.
-                JoinKind::Left => self.preserving_rows(|walker| walker.join(left_start, join))?,
-                _ => self.join(left_start, join)?,
-            }
-        }
-        Ok(())
+        self.join_chain(JoinChain { first: &tables.first, joins: &tables.joins })
     }
 
-    /// Walks the right operand and the condition of a join. The left operand consists of the
-    /// current scope's sources from `left_start` on.
-    fn join(&mut self, left_start: usize, join: &Join) -> Result<()> {
-        let right_start = self.sources().len();
+    fn join_chain(&mut self, chain: JoinChain<'_>) -> Result<()> {
+        let Some((last, joins)) = chain.joins.split_last() else {
+            return self.table_ref(chain.first);
+        };
+        self.nested(|walker| {
+            let (first_source, left) = (walker.sources().len(), JoinChain { joins, ..chain });
+            let kind = walker.outer_joins.reduced_kind(last);
+            let common = match kind {
+                JoinKind::Right => walker.right_join(left, last)?,
+                _ => walker.join_in_written_order(left, last, kind)?,
+            };
+            if matches!(last.on, JoinConstraint::Using(_) | JoinConstraint::Natural) {
+                walker.merge_sources(first_source, &common, kind);
+            }
+            Ok(())
+        })
+    }
+
+    /// Walks an inner, LEFT or FULL join, and returns the equalities of its common columns.
+    fn join_in_written_order(
+        &mut self,
+        left: JoinChain<'_>,
+        join: &Join,
+        kind: JoinKind,
+    ) -> Result<Vec<EqualTerms>> {
+        let (first_source, start) = (self.sources().len(), self.access_count());
+        self.join_chain(left)?;
+        let operands = Operands { left: first_source, right: self.sources().len() };
+        let right_start = self.access_count();
+        let walk_rest = |walker: &mut Self| {
+            walker.table_ref(&join.source)?;
+            if kind == JoinKind::Full {
+                walker.preserving_rows(|walker| walker.join_condition(join, operands))
+            } else {
+                walker.join_condition(join, operands)
+            }
+        };
+        if kind == JoinKind::Inner {
+            return walk_rest(self);
+        }
+        let common = self.preserving_rows(walk_rest)?;
+        self.outer_joins.add_padded(join, Side::Right, right_start..self.access_count(), start);
+        if kind == JoinKind::Full {
+            self.outer_joins.add_padded(join, Side::Left, start..right_start, start);
+        }
+        Ok(common)
+    }
+
+    /// Walks a RIGHT JOIN as the LEFT JOIN that it is with its operands exchanged. The sources keep
+    /// their written order, which decides the order of the columns of `*`.
+    fn right_join(&mut self, left: JoinChain<'_>, join: &Join) -> Result<Vec<EqualTerms>> {
+        let (first_source, start) = (self.sources().len(), self.access_count());
         self.table_ref(&join.source)?;
+        let right_sources = self.scopes.last_mut().map(|scope| scope.split_off(first_source));
+        let left_start = self.access_count();
+        let common = self.preserving_rows(|walker| {
+            walker.join_chain(left)?;
+            let operands = Operands { left: first_source, right: walker.sources().len() };
+            if let Some((scope, sources)) = walker.scopes.last_mut().zip(right_sources) {
+                scope.extend(sources);
+            }
+            walker.join_condition(join, operands)
+        })?;
+        self.outer_joins.add_padded(join, Side::Left, left_start..self.access_count(), start);
+        Ok(common)
+    }
+
+    /// Records the condition of a join. Returns the equalities of USING or NATURAL, if it has any.
+    fn join_condition(&mut self, join: &Join, operands: Operands) -> Result<Vec<EqualTerms>> {
         if join.kind == JoinKind::Full {
-            self.mark_fully_joined(left_start);
+            self.mark_fully_joined(operands.left);
         }
         // Each common column is sought among all the columns of both operands.
         self.charge_lookups(match &join.on {
@@ -56,18 +131,11 @@ impl Walker<'_> {
             JoinConstraint::Natural => self.sources().last().map_or(0, |right| right.columns.len()),
             JoinConstraint::On(_) | JoinConstraint::Cross => 0,
         })?;
-        let left = &self.sources()[left_start..right_start];
-        let right = &self.sources()[right_start..];
-        let equalities: Vec<EqualTerms> = match &join.on {
-            // The condition of a RIGHT or FULL join is taken to filter neither side.
-            JoinConstraint::On(on) if matches!(join.kind, JoinKind::Right | JoinKind::Full) => {
-                return self.preserving_rows(|walker| walker.record_outer_join(on));
-            }
-            JoinConstraint::On(on) if join.kind == JoinKind::Left => {
-                return self.record_outer_join(on);
-            }
-            JoinConstraint::On(on) => return self.record_condition(on),
-            JoinConstraint::Cross => return Ok(()),
+        let left = &self.sources()[operands.left..operands.right];
+        let right = &self.sources()[operands.right..];
+        let common: Vec<EqualTerms> = match &join.on {
+            JoinConstraint::On(on) => return self.record_condition(on).map(|()| Vec::new()),
+            JoinConstraint::Cross => Vec::new(),
             JoinConstraint::Using(names) => {
                 names.iter().filter_map(|name| common_column(left, right, &name.text)).collect()
             }
@@ -77,11 +145,8 @@ impl Walker<'_> {
                 columns.filter_map(|column| common_column(left, right, &column.name)).collect()
             }
         };
-        for &equality in &equalities {
-            self.equate_common_column(equality, join);
-        }
-        self.merge_sources(left_start, &equalities);
-        Ok(())
+        self.record_equalities(&common)?;
+        Ok(common)
     }
 
     /// Marks the unfiltered columns of the sources from `start` on as the operands of a FULL JOIN.
@@ -97,7 +162,7 @@ impl Walker<'_> {
 
     /// Declares the output of a USING or NATURAL join of the sources from `start` on. The `common`
     /// columns come first and only once, which matters when `*` is matched by position.
-    fn merge_sources(&mut self, start: usize, common: &[EqualTerms]) {
+    fn merge_sources(&mut self, start: usize, common: &[EqualTerms], kind: JoinKind) {
         let operands = self.scopes.last_mut().into_iter().flatten().skip(start);
         let mut others = Columns::new();
         for source in operands.filter(|source| !source.is_merged) {
@@ -110,33 +175,32 @@ impl Walker<'_> {
         };
         let mut columns = Columns::new();
         for equality in common {
-            columns.extend(remove(equality.left));
-            let _duplicate = remove(equality.right);
+            let (left, _duplicate) = (remove(equality.left), remove(equality.right));
+            let term = self.merged_column(*equality, kind);
+            columns.extend(left.map(|column| NamedTerm { term, ..column }));
         }
         columns.extend(others);
         self.declare("", columns);
     }
 
-    /// Records an equality of USING or NATURAL.
-    ///
-    /// An unqualified common column resolves to the left side's term, so a later `WHERE k = $1`
-    /// reaches the right side only through this equality. But a filter inside one operand must not
-    /// reach an operand whose rows the join preserves. If there may be such a filter, the equality
-    /// filters neither side.
-    fn equate_common_column(&mut self, equality: EqualTerms, join: &Join) {
-        let is_constrained = |term| self.classes.is_constrained(term);
-        let may_leak_filter = match join.kind {
-            JoinKind::Right => is_constrained(equality.left),
-            JoinKind::Full => is_constrained(equality.left) || is_constrained(equality.right),
-            _ => false,
-        };
-        if may_leak_filter {
-            self.preserving_rows(|walker| walker.classes.equate(equality));
-        } else {
-            self.classes.equate(equality);
-        }
-        if join.kind != JoinKind::Inner {
-            self.classes.add_outer_join_key(equality);
+    /// The term of a common column, whose value comes from a side that is not padded. In a FULL
+    /// JOIN, that may be either side, as it is in a UNION.
+    fn merged_column(
+        &mut self,
+        EqualTerms { left, right, .. }: EqualTerms,
+        kind: JoinKind,
+    ) -> TermId {
+        match kind {
+            JoinKind::Inner | JoinKind::Left => left,
+            JoinKind::Right => right,
+            JoinKind::Full => {
+                let merged = self.classes.add_set_output([left, right].into());
+                let propagation = &mut self.classes.propagation;
+                for operand in [left, right] {
+                    propagation.add_equality(propagation.node(merged), propagation.node(operand));
+                }
+                merged
+            }
         }
     }
 
@@ -146,7 +210,12 @@ impl Walker<'_> {
         // A subquery or a function has no name of its own. Without an alias, it is declared under
         // the empty name, which no qualifier matches.
         let (name, columns) = match &table.kind {
-            TableRefKind::Named(name) => (name.text.as_str(), self.named_relation(name)?),
+            TableRefKind::Named(name) => {
+                self.outer_joins.references.push(core::ptr::from_ref(table).addr());
+                let columns = self.named_relation(name)?;
+                self.outer_joins.references.pop();
+                (name.text.as_str(), columns)
+            }
             TableRefKind::Subquery(query) if table.lateral => {
                 ("", self.expression_query(query, planning(query))?)
             }

@@ -13,13 +13,15 @@
 //! `cte`, `condition` and `expression`. The walker turns each column, value and computed expression
 //! into a *term*, and reports the equalities between terms to `classes`, which builds the shape.
 //! `propagation` and `subquery` find the part of those values that PostgreSQL's planner can see,
-//! and `grouping` finds the queries that rely on a primary key.
+//! `outer_joins` finds the outer joins that filter like inner ones, `casts` the comparisons that
+//! hide a column from a planner, and `grouping` the queries that rely on a primary key.
 //!
 //! The walk does not resolve functions, types or operators, so unknown ones do not prevent a
 //! statement from being classified.
 //!
 //! The crate root defines *template*, *call*, *design*, *shape*, *access* and *class*.
 
+mod casts;
 mod classes;
 mod condition;
 mod cte;
@@ -27,6 +29,7 @@ mod expression;
 mod from;
 mod grouping;
 mod literals;
+mod outer_joins;
 mod propagation;
 mod query;
 mod rewrite;
@@ -62,8 +65,21 @@ pub struct Shape {
     pub join_filters: Vec<JoinFilter>,
     /// Whether the statement has a clause such as FOR UPDATE.
     pub locks_rows: bool,
+    /// The most demanding option of those clauses.
+    pub lock_option: LockOption,
     /// Whether the statement has a recursive CTE or grouping sets, which read rows repeatedly.
     pub iterates: bool,
+}
+
+/// An addition to FOR UPDATE or FOR SHARE that the shard itself must carry out.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockOption {
+    #[default]
+    None,
+    /// A LIMIT leaves the further matching rows unlocked.
+    Limit,
+    /// NOWAIT or SKIP LOCKED.
+    NoWaiting,
 }
 
 /// The fact that only those rows of `target` matter which match a row of `source`. An inner join
@@ -120,12 +136,18 @@ pub struct Access {
     pub constants: Vec<Equality>,
     /// Columns that a condition tests with IS NULL.
     pub null_tests: Vec<usize>,
+    /// Those of `null_tests` that are NULL in every row that matters.
+    pub null_filters: Vec<usize>,
+    /// Columns that are cast, explicitly or implicitly, before an equality compares them.
+    pub converted: Vec<usize>,
     /// Columns compared by `<`, `>` or BETWEEN anywhere.
     pub ranges: Vec<usize>,
     /// Those of `ranges` whose bound is a value, and holds for every row that matters.
     pub bounded: Vec<usize>,
     /// Columns that UPDATE or DO UPDATE may change.
     pub updated: Vec<usize>,
+    /// The items of the SET clause of an UPDATE, including those that change nothing.
+    pub assignments: Vec<Assigned>,
     /// Columns that only some branches of an OR filter, as in `$1 IS NULL OR a = $1`.
     pub optional: Vec<usize>,
     /// Columns that enter a FULL JOIN without a filter, and so can get a value only from above it.
@@ -138,6 +160,8 @@ pub struct Access {
     pub inserts_several_rows: bool,
     /// Whether an INSERT has ON CONFLICT with a target, or ON DUPLICATE KEY UPDATE.
     pub is_upsert: bool,
+    /// Whether an INSERT skips a row that violates any unique key, as ON CONFLICT DO NOTHING does.
+    pub ignores_conflicts: bool,
     /// The plain columns of an upsert's conflict target; `None` unless it is a list.
     pub conflict_columns: Option<Vec<usize>>,
     /// Whether an UPDATE assigns the result of a volatile function.
@@ -150,12 +174,23 @@ pub struct Access {
     /// Numbers the innermost subquery that is in an expression or is LATERAL; 0 outside any such
     /// subquery. One that locks rows runs before its statement is planned, and has no number.
     pub subquery: usize,
+    /// Whether that subquery is an EXISTS which must hold, and so is not under a NOT or an OR.
+    pub is_in_semi_join: bool,
     /// Whether the access is beneath a GROUP BY or a DISTINCT.
     pub is_grouped: bool,
     /// Whether a query groups by a unique key of the table, and uses other columns ungrouped.
     pub is_grouped_by_key: bool,
     /// The columns that a GROUP BY lists.
     pub grouped: Vec<usize>,
+}
+
+/// A column to which an UPDATE assigns a value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Assigned {
+    /// The position in `Table::columns`.
+    pub column: usize,
+    /// `Free` if the value is computed from the row.
+    pub value: Binding,
 }
 
 /// The action that an access performs on its table.

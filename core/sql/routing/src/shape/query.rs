@@ -11,21 +11,21 @@
 //! This imitates an optimizer that pushes filters down. A filter cannot enter a subquery whose
 //! result depends on the rows that it would remove: with `LIMIT 5` above, all shards must be read
 //! to find the five rows. Such output terms are *fenced*, so values pass out of them but not in.
-//! Clauses such as ORDER BY and HAVING are walked only to find their subqueries.
+//! Clauses such as GROUP BY and ORDER BY are walked only to find their subqueries.
 //!
 //! The crate root defines *access*.
 
-use super::Binding;
 use super::classes::{Classes, TermId};
 use super::expression::{is_aggregate, outputs_call};
 use super::propagation::Planning;
 use super::subquery::planning;
 use super::walker::{Columns, NamedTerm, Result, Walker};
+use super::{Binding, LockOption};
 use alloc::{collections::BTreeSet, format, vec, vec::Vec};
 use core::mem::take;
 use shardlab_sql_syntax::ast::{
-    Expr, ExprKind, Ident, OrderByExpr, Query, QueryTerm, Select, SelectItem, SetKind,
-    SetOperation, TableWithJoins,
+    Expr, ExprKind, Ident, LockWaitPolicy, OrderByExpr, Query, QueryTerm, Select, SelectItem,
+    SetKind, SetOperation, TableWithJoins,
 };
 
 /// The name of an output column that has no alias; empty if the expression suggests none.
@@ -43,6 +43,16 @@ fn always_has_row(query: &Query) -> bool {
     let QueryTerm::Select(select) = &query.first else { return false };
     let aggregates = select.having.is_some() || outputs_call(select, is_aggregate);
     (select.group_by.is_empty() && aggregates) || select.grouping_sets.iter().any(Vec::is_empty)
+}
+
+fn lock_option(query: &Query) -> LockOption {
+    if query.locks.iter().any(|lock| lock.wait_policy != LockWaitPolicy::Wait) {
+        LockOption::NoWaiting
+    } else if !query.locks.is_empty() && query.limit.is_some() {
+        LockOption::Limit
+    } else {
+        LockOption::None
+    }
 }
 
 /// Applies a list of column aliases, as in `AS s (a, b)`. Further columns keep their names.
@@ -73,7 +83,9 @@ impl Walker<'_> {
     }
 
     fn query_clauses(&mut self, query: &Query) -> Result<Columns> {
-        self.classes.shape.locks_rows |= !query.locks.is_empty();
+        let shape = &mut self.classes.shape;
+        shape.locks_rows |= !query.locks.is_empty();
+        shape.lock_option = shape.lock_option.max(lock_option(query));
         self.scoped(|walker| {
             let outer_block = walker.begin_block();
             let outer_partitions = take(&mut walker.partitions);
@@ -185,12 +197,18 @@ impl Walker<'_> {
     }
 
     fn select(&mut self, select: &Select) -> Result<Columns> {
-        let first_access = self.classes.shape.accesses.len();
+        let first_access = self.access_count();
         self.filtered_tables(&select.from, select.filter.as_ref())?;
         for access in &mut self.classes.shape.accesses[first_access..] {
             access.is_grouped |= select.distinct || !select.group_by.is_empty();
         }
-        self.visit(select.group_by.iter().chain(&select.having))?;
+        self.visit(&select.group_by)?;
+        match &select.having {
+            Some(having) if !select.group_by.is_empty() && select.grouping_sets.is_empty() => {
+                self.record_having(having)?;
+            }
+            having => self.visit(having)?,
+        }
         if !select.distinct_on.is_empty() {
             let keys = self.terms(&select.distinct_on)?;
             self.partitions.push(keys);
@@ -232,8 +250,7 @@ impl Walker<'_> {
         for item in items {
             match item {
                 SelectItem::Star(table, _) => {
-                    let sources =
-                        self.sources().iter().filter(|source| table.is_some() || !source.is_merged);
+                    let sources = self.sources().iter();
                     for source in sources.filter(|source| source.matches(table.as_ref())) {
                         columns.extend_from_slice(&source.columns);
                     }
@@ -242,7 +259,7 @@ impl Walker<'_> {
                 }
                 SelectItem::Expr(expr, alias) => {
                     let name = alias.as_ref().map_or(output_name(expr), |alias| &alias.text);
-                    columns.push(NamedTerm { name: name.into(), term: self.term(expr)? });
+                    columns.push(NamedTerm { name: name.into(), term: self.output_term(expr)? });
                 }
             }
         }

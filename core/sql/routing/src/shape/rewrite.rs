@@ -231,7 +231,13 @@ fn simplify(previous: &str, words: &[&str]) -> Option<Edit> {
         {
             Edit::replace(3, "0")
         }
-        // A typed literal loses its type.
+        // The type of a date or a timestamp decides whether a key is converted to match it.
+        (_, [name @ ("date" | "timestamp" | "timestamptz"), value, ..])
+            if value.starts_with('$') =>
+        {
+            Edit { length: 2, text: format!("'{value}'::{name}") }
+        }
+        // Any other typed literal loses its type.
         (_, ["timestamp", "with" | "without", "time", "zone", value, ..]) if is_value(value) => {
             Edit::remove(4)
         }

@@ -14,12 +14,13 @@
 use super::classes::{EqualTerms, TermId};
 use super::expression::{is_volatile, outputs_call, returns_set};
 use super::walker::{Columns, NamedTerm, Result, Walker, column_terms, find_column, not_in_schema};
-use super::{Binding, Operation};
+use super::{AccessColumn, Assigned, Binding, Operation};
 use crate::ColumnDefault;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Ident, QueryTerm, SelectItem};
 use shardlab_sql_syntax::statement::{
-    Assignment, ConflictTarget, Delete, DoUpdate, Insert, OnConflictClause, Statement, Update,
+    Assignment, ConflictResolution, ConflictTarget, Delete, DoUpdate, Insert, OnConflictClause,
+    Statement, Update,
 };
 
 /// The term of a column that a write names as its target.
@@ -103,6 +104,10 @@ impl Walker<'_> {
             let column = target_column(&columns, name)?;
             let value = self.term(expr)?;
             self.classes.assign(column, value);
+            if let Some(AccessColumn { access, column }) = self.classes.terms[column].column {
+                let value = self.classes.terms[value].binding.clone();
+                self.classes.shape.accesses[access].assignments.push(Assigned { column, value });
+            }
         }
         self.select_list(&update.returning)
     }
@@ -127,6 +132,7 @@ impl Walker<'_> {
             access.conflict_columns = conflict_columns;
             access.inserts_several_rows = has_several_rows(insert);
             access.is_upsert = insert.on_conflict.is_some();
+            access.ignores_conflicts = insert.default_resolution == ConflictResolution::Ignore;
         }
         let values = match &insert.rows {
             Some(query) => self.query(query)?,

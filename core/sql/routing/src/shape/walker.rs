@@ -13,6 +13,7 @@
 use super::classes::{Classes, TermId};
 use super::cte::DeclaredCte;
 use super::literals::Literals;
+use super::outer_joins::OuterJoins;
 use super::rewrite::MaterializationHints;
 use super::{Access, AccessColumn, Operation, Shape};
 use crate::{ColumnDefault, Schema};
@@ -55,7 +56,7 @@ pub(super) struct Source {
     pub name: String,
     pub columns: Columns,
     /// Whether a USING or NATURAL join has merged the columns into a later source, from which an
-    /// unqualified `*` takes them.
+    /// unqualified name or `*` takes them.
     pub is_merged: bool,
     /// The query block whose FROM clause has the source; see `Access::block`.
     pub block: usize,
@@ -83,6 +84,7 @@ pub(super) struct Walker<'a> {
     pub parameters: Parameters<'a>,
     pub materialization_hints: &'a MaterializationHints,
     pub classes: Classes,
+    pub outer_joins: OuterJoins,
     /// The sources of each enclosing query, innermost last.
     pub scopes: Vec<Vec<Source>>,
     /// The visible CTEs, innermost last.
@@ -114,28 +116,14 @@ pub(crate) fn of_statement(
     parameters: Parameters<'_>,
     materialization_hints: &MaterializationHints,
 ) -> Result<Shape> {
-    let parameter_count = match parameters {
-        Parameters::Placeholders(count) => count,
-        Parameters::Literals(literals) => literals.count(),
-    };
-    let mut walker = Walker {
-        schema,
-        parameters,
-        materialization_hints,
-        classes: Classes::new(parameter_count),
-        scopes: Vec::new(),
-        ctes: Vec::new(),
-        has_unknown_columns: false,
-        opaque_function: None,
-        partitions: Vec::new(),
-        block: 0,
-        subquery: 0,
-        last_number: 0,
-        correlations: Vec::new(),
-        steps: 0,
-        depth: 0,
-    };
+    let new_walker = || Walker::new(schema, parameters, materialization_hints);
+    let mut walker = new_walker();
     walker.statement(statement)?;
+    while let Some(outer_joins) = walker.outer_joins.for_next_walk() {
+        // All walks share the limit on the work.
+        walker = Walker { outer_joins, steps: walker.steps, ..new_walker() };
+        walker.statement(statement)?;
+    }
     let mut shape = walker.classes.finish();
     if shape.joins.len() > MAX_JOINS {
         return Err(TOO_COMPLEX.into());
@@ -196,19 +184,53 @@ impl Source {
     /// Whether a column with this qualifier may come from the source. A table of another schema is
     /// named `schema.table`, and may also be referred to as `table`.
     pub(super) fn matches(&self, qualifier: Option<&Ident>) -> bool {
-        let Some(qualifier) = qualifier else { return true };
+        let Some(qualifier) = qualifier else { return !self.is_merged };
         let without_schema = self.name.rsplit('.').next().unwrap_or_default();
         qualifier.text.eq_ignore_ascii_case(without_schema) || qualifier.text == self.name
     }
 }
 
-impl Walker<'_> {
+impl<'a> Walker<'a> {
+    fn new(
+        schema: &'a Schema,
+        parameters: Parameters<'a>,
+        materialization_hints: &'a MaterializationHints,
+    ) -> Self {
+        let parameter_count = match parameters {
+            Parameters::Placeholders(count) => count,
+            Parameters::Literals(literals) => literals.count(),
+        };
+        Self {
+            schema,
+            parameters,
+            materialization_hints,
+            classes: Classes::new(parameter_count),
+            outer_joins: OuterJoins::default(),
+            scopes: Vec::new(),
+            ctes: Vec::new(),
+            has_unknown_columns: false,
+            opaque_function: None,
+            partitions: Vec::new(),
+            block: 0,
+            subquery: 0,
+            last_number: 0,
+            correlations: Vec::new(),
+            steps: 0,
+            depth: 0,
+        }
+    }
+
+    /// The number of accesses found so far, which is also the position of the next one.
+    pub(super) fn access_count(&self) -> usize {
+        self.classes.shape.accesses.len()
+    }
+
     /// Counts `steps` of work, and fails once the statement exceeds any limit on its complexity.
     pub(super) fn charge(&mut self, steps: usize) -> Result<()> {
         self.steps = self.steps.saturating_add(steps);
         let is_over_limit = self.steps > MAX_STEPS
             || self.depth > MAX_DEPTH
-            || self.classes.shape.accesses.len() > MAX_TABLE_REFS;
+            || self.access_count() > MAX_TABLE_REFS;
         if is_over_limit { Err(TOO_COMPLEX.into()) } else { Ok(()) }
     }
 
@@ -256,7 +278,7 @@ impl Walker<'_> {
     /// example, the condition of a LEFT JOIN removes no row of the left table.
     pub(super) fn preserving_rows<T>(&mut self, walk: impl FnOnce(&mut Self) -> T) -> T {
         let outer = self.classes.first_filtered;
-        self.classes.first_filtered = self.classes.shape.accesses.len();
+        self.classes.first_filtered = self.access_count();
         let result = walk(self);
         self.classes.first_filtered = outer;
         result
@@ -312,7 +334,7 @@ impl Walker<'_> {
     /// Adds an access to the named table, and returns a new term for each of its columns.
     pub(super) fn access(&mut self, name: &Ident, operation: Operation) -> Result<Columns> {
         let table = self.schema.table(&name.text).ok_or_else(|| not_in_schema("table", name))?;
-        let access = self.classes.shape.accesses.len();
+        let access = self.access_count();
         self.classes.shape.accesses.push(Access {
             table,
             operation,

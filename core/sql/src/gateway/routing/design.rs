@@ -13,7 +13,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_routing::shape::Operation;
 use shardlab_routing::{
-    self as routing, Abilities, ColumnDefault, ColumnKind, Router, Schema, Shape, TableLayout,
+    self as routing, Abilities, ColumnDefault, Router, Schema, Shape, TableLayout,
 };
 use shardlab_sql_query::catalog::{Catalog, Column, Index, Table};
 use shardlab_sql_query::constraints::references;
@@ -21,8 +21,8 @@ use shardlab_sql_query::executor::PhysicalExpr;
 use shardlab_sql_query::storage::ShardingRule;
 use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_syntax::statement::{CreateView, IndexScope};
+use shardlab_sql_value::Value;
 use shardlab_sql_value::error::Span;
-use shardlab_sql_value::{Type, Value};
 
 /// One version of the catalog, in the terms of the analysis.
 #[derive(Debug)]
@@ -157,13 +157,6 @@ fn describe_table(relation: &Relation<'_>, positions: &BTreeMap<&String, usize>)
 }
 
 fn describe_column(table: &Table, column: &Column) -> routing::Column {
-    let kind = match column.data_type {
-        Type::Timestamp | Type::TimestampTz => ColumnKind::Timestamp,
-        Type::Uuid => ColumnKind::Uuid,
-        data_type if data_type.is_integer() => ColumnKind::Integer,
-        data_type if data_type.is_number() => ColumnKind::Fractional,
-        _ => ColumnKind::Other,
-    };
     let is_row_id = table.rowid_alias.is_some_and(|alias| table.columns[alias].name == column.name);
     let default = if let Some(expr) = &column.generated {
         let inputs = (0..table.columns.len()).filter(|&input| references(expr, input));
@@ -175,7 +168,7 @@ fn describe_column(table: &Table, column: &Column) -> routing::Column {
     } else {
         ColumnDefault::SameValue
     };
-    routing::Column { name: column.name.clone(), kind, default }
+    routing::Column { name: column.name.clone(), data_type: Some(column.data_type), default }
 }
 
 fn describe_index(table: &Table, index: &Index) -> routing::Index {

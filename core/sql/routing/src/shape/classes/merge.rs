@@ -55,17 +55,15 @@ impl Classes {
         let mut equalities = take(&mut self.equalities);
         equalities.sort_by_key(|equality| {
             let PendingEquality { terms, first_filtered, .. } = *equality;
-            // A fenced term waits, or else it could join a class that gets a value afterwards.
+            // A fenced term waits until its subquery's own conditions have given it their values.
+            // It could otherwise also join a class that gets a value afterwards.
             let is_fenced = !equality.fenced.is_empty();
-            // A subquery whose result is inserted must first get the values of its own conditions.
-            let inserts_result = is_fenced
-                && self.terms[terms.left].column.is_some_and(|column| self.is_inserted(column));
             // In `a LEFT JOIN b ON a.x = b.y AND b.y = $1`, the value must go before the join,
             // since `b.y` could no longer be bound once it shared a class with `a.x`.
             let is_free = |term: TermId| self.terms[term].binding == Binding::Free;
             let is_nested_join = first_filtered > 0 && is_free(terms.left) && is_free(terms.right);
             // Outer conditions go first, so that their values pass into outer joins and subqueries.
-            (inserts_result, first_filtered, is_fenced, is_nested_join)
+            (is_fenced, first_filtered, is_nested_join)
         });
         equalities
     }

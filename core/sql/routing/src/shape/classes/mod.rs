@@ -12,12 +12,10 @@
 //! The crate root defines *access* and *class*, and the parent module defines *term*.
 
 mod merge;
-mod outer_joins;
 
 use super::propagation::Propagation;
 use super::{Access, AccessColumn, Binding, ColumnId, Shape};
-use alloc::{collections::BTreeMap, vec, vec::Vec};
-use outer_joins::OuterJoinKey;
+use alloc::{vec, vec::Vec};
 
 /// A position in `Classes::terms`. The parameters come first, so the term of `$1` is 0.
 pub(super) type TermId = usize;
@@ -109,8 +107,6 @@ pub(super) struct Classes {
     pub first_filtered: usize,
     pub propagation: Propagation,
     equalities: Vec<PendingEquality>,
-    /// By column, the equalities of outer joins through which no value has passed yet.
-    outer_join_keys: BTreeMap<TermId, Vec<OuterJoinKey>>,
     assignments: Vec<Assignment>,
     set_outputs: Vec<SetOutput>,
 }
@@ -288,14 +284,11 @@ impl Classes {
             }
             let propagation = &mut self.propagation;
             propagation.add_equality(propagation.node(source), propagation.node(target));
-            if self.terms[source].binding != Binding::Free {
-                self.pass_through_outer_joins(target, source);
-            }
         }
     }
 
     /// Whether the term stands for columns that the current condition may filter.
-    fn is_filtered(&self, term: TermId) -> bool {
+    pub(super) fn is_filtered(&self, term: TermId) -> bool {
         let term = &self.terms[term];
         !term.is_fenced && term.first_access.is_some_and(|access| access >= self.first_filtered)
     }
