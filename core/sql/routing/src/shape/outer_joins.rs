@@ -51,6 +51,8 @@ struct PaddedSide {
     accesses: Range<usize>,
     /// The first access of either side. Only a condition that filters it is outside the join.
     join_start: usize,
+    /// Whether the join is in a subquery that no filter can enter, such as one with a LIMIT.
+    is_fenced: bool,
 }
 
 /// The state of one walk.
@@ -96,12 +98,24 @@ impl OuterJoins {
         accesses: Range<usize>,
         join_start: usize,
     ) {
-        self.padded.push(PaddedSide { id: self.identify(join, side), accesses, join_start });
+        let id = self.identify(join, side);
+        self.padded.push(PaddedSide { id, accesses, join_start, is_fenced: false });
+    }
+
+    /// Keeps later conditions from reducing the joins that have padded `access` so far.
+    pub(super) fn fence(&mut self, access: usize) {
+        for side in &mut self.padded {
+            side.is_fenced |= side.accesses.contains(&access);
+        }
     }
 
     /// Whether a NULL in a column of the access may come from a join, and not from the table.
     pub(super) fn is_padded(&self, access: usize) -> bool {
         self.padded.iter().any(|side| side.accesses.contains(&access))
+    }
+
+    pub(super) fn padded_count(&self) -> usize {
+        self.padded.len()
     }
 
     fn identify(&self, join: &Join, side: Side) -> JoinSide {
@@ -123,7 +137,7 @@ impl Walker<'_> {
     /// Reduces the joins that pad either side of an equality. An opaque one may hold for NULL.
     pub(super) fn reduce_joins_by_equality(&mut self, equality: EqualTerms) -> Result<()> {
         let sides = [equality.left, equality.right].into_iter().filter(|_| !equality.is_opaque);
-        self.reduce_joins(&sides.filter_map(|term| self.open_access(term)).collect())
+        self.reduce_joins(&sides.filter_map(|term| self.access_of(term)).collect())
     }
 
     /// Reduces the joins that pad one of the `required` accesses, if the current condition filters
@@ -132,7 +146,8 @@ impl Walker<'_> {
         self.charge_scan(self.outer_joins.padded.len())?;
         let OuterJoins { padded, found, .. } = &mut self.outer_joins;
         let reduced = padded.iter().filter(|side| {
-            side.join_start >= self.classes.first_filtered
+            !side.is_fenced
+                && side.join_start >= self.classes.first_filtered
                 && required.range(side.accesses.clone()).next().is_some()
         });
         found.extend(reduced.map(|side| side.id.clone()));
@@ -173,7 +188,7 @@ impl Walker<'_> {
                 ExprKind::Column { table, name } => {
                     self.charge_lookups(1)?;
                     let column = self.lookup(table.as_ref(), &name.text);
-                    accesses.extend(column.and_then(|(_, term)| self.open_access(term)));
+                    accesses.extend(column.and_then(|(_, term)| self.access_of(term)));
                 }
                 // `||` ignores a NULL array.
                 ExprKind::Chain(_, rest) if rest.iter().all(|link| link.op != BinaryOp::Concat) => {
@@ -193,9 +208,7 @@ impl Walker<'_> {
         Ok(accesses)
     }
 
-    /// The access of a column, unless the column has left a subquery that no filter can enter.
-    fn open_access(&self, term: TermId) -> Option<usize> {
-        let term = &self.classes.terms[term];
-        Some(term.column.filter(|_| !term.is_fenced)?.access)
+    fn access_of(&self, term: TermId) -> Option<usize> {
+        Some(self.classes.terms[term].column?.access)
     }
 }

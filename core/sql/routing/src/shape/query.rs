@@ -113,7 +113,7 @@ impl Walker<'_> {
     /// than the `exempt` ones and those that belong to an enclosing query.
     pub(super) fn fence(&mut self, columns: &[NamedTerm], exempt: &[TermId]) -> Result<()> {
         self.charge_lookups(1)?;
-        self.charge_scan(columns.len())?;
+        self.charge_scan(columns.len().saturating_mul(1 + self.outer_joins.padded_count()))?;
         let outer_sources = self.scopes.iter().rev().skip(1).flatten();
         let outer_columns = outer_sources.flat_map(|source| &source.columns);
         let mut open: BTreeSet<TermId> = outer_columns.map(|column| column.term).collect();
@@ -121,6 +121,9 @@ impl Walker<'_> {
         for column in columns.iter().filter(|column| !open.contains(&column.term)) {
             let term = &mut self.classes.terms[column.term];
             term.is_fenced = term.binding == Binding::Free;
+            if let Some(column) = term.column {
+                self.outer_joins.fence(column.access);
+            }
         }
         Ok(())
     }

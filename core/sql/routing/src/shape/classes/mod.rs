@@ -279,7 +279,9 @@ impl Classes {
         self.associate(terms.left, terms.right);
         self.postpone_merge(terms);
         for (source, target) in [(terms.left, terms.right), (terms.right, terms.left)] {
-            if terms.is_opaque || !self.is_filtered(target) {
+            // A constant cannot enter the subquery of a fenced term, but may pass on from the term
+            // to the columns that are joined with it.
+            if terms.is_opaque || self.is_preserved(target) {
                 continue;
             }
             let propagation = &mut self.propagation;
@@ -289,8 +291,12 @@ impl Classes {
 
     /// Whether the term stands for columns that the current condition may filter.
     pub(super) fn is_filtered(&self, term: TermId) -> bool {
-        let term = &self.terms[term];
-        !term.is_fenced && term.first_access.is_some_and(|access| access >= self.first_filtered)
+        !self.terms[term].is_fenced && !self.is_preserved(term)
+    }
+
+    /// Whether the term is a value, or belongs to rows that the current condition cannot remove.
+    fn is_preserved(&self, term: TermId) -> bool {
+        self.terms[term].first_access.is_none_or(|access| access < self.first_filtered)
     }
 
     /// Adds an equality to those that `finish` merges.
