@@ -182,6 +182,7 @@ const ROUTES: &str = "
     one one one one one  select * from products right join countries on id = $1
     sca sca sca sca sca  select * from countries right join products on id = $1
     one one one one sev  select * from customers c left join orders o on customer_id = c.id and c.id = $1 where total > $2
+    one one one one sev  select * from customers c left join orders o on customer_id = c.id and c.id = $1 where total > $2 or o.id = $3
     sca sca sca sca sca  select * from customers c left join orders o on customer_id = c.id and c.id = $1 where total > $2 or name = $3
     sca sca sca sca sca  select * from customers c left join orders o on customer_id = c.id and c.id = $1 where not (total is not null)
     one one one one sev  select * from customers c left join orders o on customer_id = c.id and c.id = $1 left join countries on code = total where code > $2

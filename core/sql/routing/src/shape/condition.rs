@@ -205,8 +205,7 @@ impl<'a> Walker<'a> {
     fn null_test(&mut self, operand: &Expr) -> Result<Equalities> {
         let term = self.term(operand)?;
         self.classes.mark(term, |access| &mut access.null_tests);
-        let column = self.classes.terms[term].column;
-        if column.is_none_or(|column| self.outer_joins.is_padded(column.access)) {
+        if self.classes.terms[term].column.is_none() || self.outer_joins.is_padded(term) {
             return Ok(Vec::new());
         }
         let null = self.classes.add_null();
@@ -333,8 +332,11 @@ impl<'a> Walker<'a> {
             return Ok(Vec::new());
         }
         let fields = self.operand_fields(left)?;
+        let last_block = self.last_number;
         let columns = self.in_query(query)?;
-        Ok(equate_fields(&fields, &column_terms(&columns)))
+        // A correlated subquery does not become a join, so the planner sees no equality.
+        let is_correlated = self.is_correlated_after(last_block);
+        Ok(opaque_if(is_correlated, equate_fields(&fields, &column_terms(&columns))))
     }
 
     /// Marks the columns of a comparison such as `<` or BETWEEN, which implies no equality.

@@ -79,9 +79,10 @@ impl Walker<'_> {
         kind: JoinKind,
     ) -> Result<Vec<EqualTerms>> {
         let (first_source, start) = (self.sources().len(), self.access_count());
+        let left_terms = self.classes.terms.len();
         self.join_chain(left)?;
         let operands = Operands { left: first_source, right: self.sources().len() };
-        let right_start = self.access_count();
+        let right_terms = self.classes.terms.len();
         let walk_rest = |walker: &mut Self| {
             walker.table_ref(&join.source)?;
             if kind == JoinKind::Full {
@@ -94,9 +95,14 @@ impl Walker<'_> {
             return walk_rest(self);
         }
         let common = self.preserving_rows(walk_rest)?;
-        self.outer_joins.add_padded(join, Side::Right, right_start..self.access_count(), start);
+        self.outer_joins.add_padded(
+            join,
+            Side::Right,
+            right_terms..self.classes.terms.len(),
+            start,
+        );
         if kind == JoinKind::Full {
-            self.outer_joins.add_padded(join, Side::Left, start..right_start, start);
+            self.outer_joins.add_padded(join, Side::Left, left_terms..right_terms, start);
         }
         Ok(common)
     }
@@ -107,7 +113,7 @@ impl Walker<'_> {
         let (first_source, start) = (self.sources().len(), self.access_count());
         self.table_ref(&join.source)?;
         let right_sources = self.scopes.last_mut().map(|scope| scope.split_off(first_source));
-        let left_start = self.access_count();
+        let left_terms = self.classes.terms.len();
         let common = self.preserving_rows(|walker| {
             walker.join_chain(left)?;
             let operands = Operands { left: first_source, right: walker.sources().len() };
@@ -116,7 +122,7 @@ impl Walker<'_> {
             }
             walker.join_condition(join, operands)
         })?;
-        self.outer_joins.add_padded(join, Side::Left, left_start..self.access_count(), start);
+        self.outer_joins.add_padded(join, Side::Left, left_terms..self.classes.terms.len(), start);
         Ok(common)
     }
 

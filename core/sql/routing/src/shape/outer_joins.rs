@@ -19,6 +19,7 @@ use super::classes::{EqualTerms, TermId};
 use super::expression::operands;
 use super::walker::{Result, Walker};
 use alloc::{collections::BTreeSet, vec::Vec};
+use core::mem::{replace, take};
 use core::ops::Range;
 use shardlab_sql_syntax::ast::{Expr, ExprKind, Join, JoinKind};
 use shardlab_sql_value::operator::BinaryOp;
@@ -26,8 +27,8 @@ use shardlab_sql_value::operator::BinaryOp;
 /// Common functions whose result is NULL if an argument is.
 const STRICT_FUNCTIONS: [&str; 4] = ["abs", "length", "lower", "upper"];
 
-/// Positions in `Shape::accesses`.
-type Accesses = BTreeSet<usize>;
+/// Positions in `OuterJoins::padded`.
+type Sides = BTreeSet<usize>;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Side {
@@ -48,7 +49,8 @@ struct JoinSide {
 /// A side of an outer join that is NULL in the padded rows.
 struct PaddedSide {
     id: JoinSide,
-    accesses: Range<usize>,
+    /// The terms that were made while the side was walked, which include all its columns.
+    terms: Range<TermId>,
     /// The first access of either side. Only a condition that filters it is outside the join.
     join_start: usize,
     /// Whether the join is in a subquery that no filter can enter, such as one with a LIMIT.
@@ -65,6 +67,9 @@ pub(super) struct OuterJoins {
     /// The further such sides that this walk has found.
     found: BTreeSet<JoinSide>,
     padded: Vec<PaddedSide>,
+    /// The sides before this position are outside the current subquery, whose conditions a planner
+    /// does not apply to them.
+    first_reducible: usize,
 }
 
 impl OuterJoins {
@@ -74,7 +79,7 @@ impl OuterJoins {
             return None;
         }
         self.found.append(&mut self.known);
-        Some(Self { known: core::mem::take(&mut self.found), ..Self::default() })
+        Some(Self { known: take(&mut self.found), ..Self::default() })
     }
 
     /// The kind of a join after the reductions that earlier walks have found.
@@ -90,28 +95,28 @@ impl OuterJoins {
         }
     }
 
-    /// Notes that a join, whose first access is `join_start`, pads the `accesses` of one side.
+    /// Notes that a join, whose first access is `join_start`, pads the `terms` of one side.
     pub(super) fn add_padded(
         &mut self,
         join: &Join,
         side: Side,
-        accesses: Range<usize>,
+        terms: Range<TermId>,
         join_start: usize,
     ) {
         let id = self.identify(join, side);
-        self.padded.push(PaddedSide { id, accesses, join_start, is_fenced: false });
+        self.padded.push(PaddedSide { id, terms, join_start, is_fenced: false });
     }
 
-    /// Keeps later conditions from reducing the joins that have padded `access` so far.
-    pub(super) fn fence(&mut self, access: usize) {
+    /// Keeps later conditions from reducing the joins that have padded `term` so far.
+    pub(super) fn fence(&mut self, term: TermId) {
         for side in &mut self.padded {
-            side.is_fenced |= side.accesses.contains(&access);
+            side.is_fenced |= side.terms.contains(&term);
         }
     }
 
-    /// Whether a NULL in a column of the access may come from a join, and not from the table.
-    pub(super) fn is_padded(&self, access: usize) -> bool {
-        self.padded.iter().any(|side| side.accesses.contains(&access))
+    /// Whether a NULL in the term may come from a join, and not from the table.
+    pub(super) fn is_padded(&self, term: TermId) -> bool {
+        self.padded.iter().any(|side| side.terms.contains(&term))
     }
 
     pub(super) fn padded_count(&self) -> usize {
@@ -125,43 +130,57 @@ impl OuterJoins {
 }
 
 impl Walker<'_> {
+    /// Runs `walk` for a subquery that is not merged into its parent, and so cannot reduce the joins
+    /// around it.
+    pub(super) fn keeping_outer_joins<T>(&mut self, walk: impl FnOnce(&mut Self) -> T) -> T {
+        let first = replace(&mut self.outer_joins.first_reducible, self.outer_joins.padded.len());
+        let result = walk(self);
+        self.outer_joins.first_reducible = first;
+        result
+    }
+
     /// Reduces the joins whose padded rows cannot satisfy `condition`.
     pub(super) fn reduce_joins_by_condition(&mut self, condition: &Expr) -> Result<()> {
         if self.outer_joins.padded.is_empty() {
             return Ok(());
         }
-        let required = self.required_accesses(condition, /* truth */ true)?;
-        self.reduce_joins(&required)
-    }
-
-    /// Reduces the joins that pad either side of an equality. An opaque one may hold for NULL.
-    pub(super) fn reduce_joins_by_equality(&mut self, equality: EqualTerms) -> Result<()> {
-        let sides = [equality.left, equality.right].into_iter().filter(|_| !equality.is_opaque);
-        self.reduce_joins(&sides.filter_map(|term| self.access_of(term)).collect())
-    }
-
-    /// Reduces the joins that pad one of the `required` accesses, if the current condition filters
-    /// their results.
-    fn reduce_joins(&mut self, required: &Accesses) -> Result<()> {
-        self.charge_scan(self.outer_joins.padded.len())?;
-        let OuterJoins { padded, found, .. } = &mut self.outer_joins;
-        let reduced = padded.iter().filter(|side| {
-            !side.is_fenced
-                && side.join_start >= self.classes.first_filtered
-                && required.range(side.accesses.clone()).next().is_some()
-        });
-        found.extend(reduced.map(|side| side.id.clone()));
+        let required = self.required_sides(condition, /* truth */ true)?;
+        self.reduce_joins(&required);
         Ok(())
     }
 
-    /// The accesses that cannot be padded in a row for which `condition` has the value `truth`.
-    fn required_accesses(&mut self, condition: &Expr, truth: bool) -> Result<Accesses> {
+    /// Reduces the joins that pad either term of an equality. An opaque one may hold for NULL.
+    pub(super) fn reduce_joins_by_equality(&mut self, equality: EqualTerms) -> Result<()> {
+        for term in [equality.left, equality.right].into_iter().filter(|_| !equality.is_opaque) {
+            let required = self.sides_padding(term)?;
+            self.reduce_joins(&required);
+        }
+        Ok(())
+    }
+
+    /// Reduces the joins of the `required` sides, if the current condition filters their results.
+    fn reduce_joins(&mut self, required: &Sides) {
+        let OuterJoins { padded, found, first_reducible, .. } = &mut self.outer_joins;
+        let sides = required.range(*first_reducible..).map(|&position| &padded[position]);
+        let reduced =
+            sides.filter(|side| !side.is_fenced && side.join_start >= self.classes.first_filtered);
+        found.extend(reduced.map(|side| side.id.clone()));
+    }
+
+    fn sides_padding(&mut self, term: TermId) -> Result<Sides> {
+        self.charge(self.outer_joins.padded.len())?;
+        let padded = &self.outer_joins.padded;
+        Ok((0..padded.len()).filter(|&position| padded[position].terms.contains(&term)).collect())
+    }
+
+    /// The sides that cannot be padded in a row for which `condition` has the value `truth`.
+    fn required_sides(&mut self, condition: &Expr, truth: bool) -> Result<Sides> {
         self.nested(|walker| match &condition.kind {
             ExprKind::And(terms) | ExprKind::Or(terms) => {
-                let each = terms.iter().map(|term| walker.required_accesses(term, truth));
+                let each = terms.iter().map(|term| walker.required_sides(term, truth));
                 let each = each.collect::<Result<Vec<_>>>()?.into_iter();
                 // A true AND and a false OR tell the value of every term. Otherwise, any one term
-                // may decide, so an access is required only if all of them require it.
+                // may decide, so a side is required only if all of them require it.
                 let tells_every_term = matches!(condition.kind, ExprKind::And(_)) == truth;
                 let combined = if tells_every_term {
                     each.reduce(|left, right| &left | &right)
@@ -170,7 +189,7 @@ impl Walker<'_> {
                 };
                 Ok(combined.unwrap_or_default())
             }
-            ExprKind::Not(operand) => walker.required_accesses(operand, !truth),
+            ExprKind::Not(operand) => walker.required_sides(operand, !truth),
             ExprKind::IsNull { operand, negated } if *negated == truth => {
                 walker.null_sources(operand)
             }
@@ -178,17 +197,18 @@ impl Walker<'_> {
         })
     }
 
-    /// The accesses whose padding is certain to make `expr` NULL.
-    fn null_sources(&mut self, expr: &Expr) -> Result<Accesses> {
-        let mut accesses = Accesses::new();
+    /// The sides whose padding is certain to make `expr` NULL.
+    fn null_sources(&mut self, expr: &Expr) -> Result<Sides> {
+        let mut sides = Sides::new();
         let mut pending = Vec::from([expr]);
         while let Some(expr) = pending.pop() {
             self.charge(1)?;
             match &expr.kind {
                 ExprKind::Column { table, name } => {
                     self.charge_lookups(1)?;
-                    let column = self.lookup(table.as_ref(), &name.text);
-                    accesses.extend(column.and_then(|(_, term)| self.access_of(term)));
+                    if let Some((_, term)) = self.lookup(table.as_ref(), &name.text) {
+                        sides.extend(self.sides_padding(term)?);
+                    }
                 }
                 // `||` ignores a NULL array.
                 ExprKind::Chain(_, rest) if rest.iter().all(|link| link.op != BinaryOp::Concat) => {
@@ -205,10 +225,6 @@ impl Walker<'_> {
                 _ => {}
             }
         }
-        Ok(accesses)
-    }
-
-    fn access_of(&self, term: TermId) -> Option<usize> {
-        Some(self.classes.terms[term].column?.access)
+        Ok(sides)
     }
 }

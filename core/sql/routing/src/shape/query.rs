@@ -121,9 +121,7 @@ impl Walker<'_> {
         for column in columns.iter().filter(|column| !open.contains(&column.term)) {
             let term = &mut self.classes.terms[column.term];
             term.is_fenced = term.binding == Binding::Free;
-            if let Some(column) = term.column {
-                self.outer_joins.fence(column.access);
-            }
+            self.outer_joins.fence(column.term);
         }
         Ok(())
     }

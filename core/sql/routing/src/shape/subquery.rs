@@ -55,7 +55,11 @@ impl Walker<'_> {
         walk: impl FnOnce(&mut Self) -> Result<Columns>,
     ) -> Result<Columns> {
         self.classes.propagation.enter(planning);
-        let columns = walk(self)?;
+        let columns = if planning == Planning::Flattened {
+            walk(self)
+        } else {
+            self.keeping_outer_joins(walk)
+        }?;
         let outputs = columns.iter().map(|column| column.term);
         let unfenced = outputs.filter(|&term| !self.classes.terms[term].is_fenced).collect();
         self.classes.propagation.leave(unfenced);
@@ -101,7 +105,8 @@ impl Walker<'_> {
     /// Walks the subquery of an IN, which becomes a join only if it is not correlated.
     pub(super) fn in_query(&mut self, query: &Query) -> Result<Columns> {
         let (unit, last_outer_block) = (self.classes.propagation.next_unit(), self.last_number);
-        let columns = self.expression_query(query, planning(query))?;
+        let columns =
+            self.keeping_outer_joins(|walker| walker.expression_query(query, planning(query)))?;
         self.charge_lookups(1)?;
         if self.is_correlated_after(last_outer_block) {
             self.classes.propagation.restrict(unit, Planning::Separate);
