@@ -10,8 +10,9 @@
 //! may prune it to one shard once it knows `$1`. A scatter that neither has its key under an OR nor
 //! tests it for NULL must not be pruned.
 //!
-//! There is one gap. If no shard has used a table that the call only reads, the comparison assumes
-//! that the server has proved the result empty, and does not check that.
+//! A table that the call only reads may be used on no shard at all, as under `WHERE false`. The
+//! same would be observed if the export had lost the table, so this needs separate evidence that
+//! the call can do without it.
 
 use super::prediction::{IndexWrite, Place, Prediction, SuppliedKeys, TableShards};
 use super::{Exception, Shards};
@@ -26,6 +27,9 @@ pub(super) struct Observation {
     /// The servers that took part. MongoDB numbers the shards of each collection differently, so
     /// this need not be the union of `tables`.
     pub(super) servers: Shards,
+    /// The tables that the call is shown not to need, by evidence other than their absence from
+    /// `tables`. The list may omit those that were used anyway.
+    pub(super) unneeded_tables: BTreeSet<usize>,
     pub(super) writes_index: bool,
     /// The number of rows that the call's only write changed, if that is known.
     pub(super) changed_rows: Option<u64>,
@@ -106,10 +110,14 @@ impl Comparison<'_> {
     /// Checks a table that the plan names, but that no shard has seen. A server skips a table
     /// altogether only if it has no row to write, or can prove that none matches.
     fn unused_table_verdict(&self, table: usize, expected: &TableShards) -> Verdict {
+        // The plan has no shard for a table whose keys are all NULL, or are an empty array.
+        let has_no_key = expected.known.is_empty() && expected.unknown == 0;
+        let is_unneeded = has_no_key || self.observation.unneeded_tables.contains(&table);
         match self.observation.changed_rows {
             Some(1..) if expected.is_written => self.difference(table, expected, &Shards::new()),
             _ if expected.is_written => Verdict::Excepted(Exception::NoRow),
-            _ => Verdict::Excepted(Exception::Contradiction),
+            _ if is_unneeded => Verdict::Excepted(Exception::Contradiction),
+            _ => self.difference(table, expected, &Shards::new()),
         }
     }
 
@@ -222,6 +230,21 @@ mod tests {
         assert!(differs(Route::OneShard, &prediction, &observed(&[&[2]])));
         assert!(differs(Route::OneShard, &prediction, &observed(&[&[1, 2]])));
         assert!(differs(Route::Refused, &prediction, &observed(&[&[1]])));
+    }
+
+    #[test]
+    fn a_table_may_go_unread_only_if_it_is_shown_to_be_unneeded() {
+        let prediction = predicted(&[&[1], &[1]]);
+        let without_items = |unneeded: &[usize]| Observation {
+            unneeded_tables: unneeded.iter().copied().collect(),
+            ..observed(&[&[1]])
+        };
+        assert!(differs(Route::OneShard, &prediction, &without_items(&[])));
+        assert!(differs(Route::OneShard, &prediction, &without_items(&[0])));
+        let verdict = verdict_of(Route::OneShard, &prediction, &without_items(&[1]));
+        assert_eq!(verdict, Verdict::Excepted(Exception::Contradiction));
+        let without_key = predicted(&[&[1], &[]]);
+        assert!(!differs(Route::OneShard, &without_key, &without_items(&[])));
     }
 
     #[test]

@@ -58,6 +58,11 @@ impl Deployment<'_> {
             requests.send(position)?;
         }
         requests.maintain_lookups()?;
+        // Every request adds its table to the observation, even if it reaches no shard. A table is
+        // thus missing only if each of its filters has a column without any value.
+        let Observation { tables, unneeded_tables, .. } = &mut requests.observation;
+        let accessed = call.shape.accesses.iter().map(|access| access.table);
+        unneeded_tables.extend(accessed.filter(|table| !tables.contains_key(table)));
         Ok(requests.refusal.map_or(Response::Ran(requests.observation), Response::Refused))
     }
 

@@ -15,6 +15,7 @@ mod database;
 mod load;
 pub(super) mod migration;
 mod replay;
+mod unsharded;
 
 use super::{Experiment, KeyUpdate, ServerSource, TableCheck, TargetRun, progress};
 use crate::Result;
@@ -34,7 +35,7 @@ const SERVER_SETTINGS: [&str; 3] =
 struct Deployment {
     coordinator: Database,
     shards: Vec<Database>,
-    /// Has the original tables without any rows, to tell whether sharding causes an error.
+    /// Has the original tables without any rows, to tell which effects are due to sharding.
     unsharded: Database,
 }
 
@@ -83,6 +84,7 @@ impl Deployment {
         let tables = tables.collect::<Result<_>>()?;
         notes.extend(self.finish_setup(&setup)?);
         self.create_unsharded_tables(experiment, &setup)?;
+        self.prepare_unsharded_planner()?;
         Ok(TargetRun { engine, tables, replay: self.replay(experiment)?, notes })
     }
 

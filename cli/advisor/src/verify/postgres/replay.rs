@@ -6,8 +6,8 @@
 //! commit, each shard is therefore asked for its `pg_locks`. For example, a lookup of an order by
 //! its shard key should leave a lock on `orders` on exactly one shard.
 //!
-//! If the coordinator rejects a statement, the user's original statement is planned on a database
-//! with the original tables. The error is a refusal because of sharding only if that succeeds.
+//! If the coordinator rejects a statement or skips one of its tables, `unsharded` finds out whether
+//! sharding is the cause.
 //!
 //! Each call first runs on the simulated cluster, and is never sent if it fails there. That keeps
 //! the administrative functions in a log away from the user's servers. A call commits on both sides
@@ -22,12 +22,13 @@ use crate::verify::comparison::Observation;
 use crate::verify::replay::{Replay, Response, replay};
 use postgres::error::{DbError, SqlState};
 use shardlab_advisor::export::fragment::logged_statement;
-use shardlab_advisor::input::instantiate;
 use shardlab_advisor::simulate::describe_failure;
+use shardlab_routing::Reach;
 use shardlab_routing::shape::Operation;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{Cluster, Dialect};
+use std::collections::BTreeSet;
 
 const NOT_SENT: &str = "it cannot be parsed, or it calls an administrative function";
 
@@ -74,7 +75,12 @@ impl Session<'_> {
         self.deployment.coordinator.client.batch_execute("BEGIN")?;
         // The extended protocol accepts only one statement.
         let response = match self.deployment.coordinator.client.execute(&sql, &[]) {
-            Ok(rows) => Response::Ran(self.observe(counts_only_write(call, &sql).then_some(rows))?),
+            Ok(rows) => {
+                let mut observation =
+                    self.observe(counts_only_write(call, &sql).then_some(rows))?;
+                observation.unneeded_tables = self.unneeded_tables(call, &observation);
+                Response::Ran(observation)
+            }
             Err(error) => self.classify(call, error)?,
         };
         // The simulator commits first. If that fails, the server can still roll back.
@@ -114,6 +120,27 @@ impl Session<'_> {
         Ok(observation)
     }
 
+    /// The tables that no shard has seen, and that the call would not use without shards either.
+    fn unneeded_tables(
+        &mut self,
+        call: &PlannedCall<'_>,
+        observation: &Observation,
+    ) -> BTreeSet<usize> {
+        // The coordinator reads its own copy of a reference table, so no shard should see those.
+        let steps = call.shape.accesses.iter().zip(&call.plan.steps);
+        let remote = steps.filter(|(_, step)| step.reach != Reach::AnyShard);
+        let mut unseen: BTreeSet<usize> = remote.map(|(access, _)| access.table).collect();
+        unseen.retain(|table| !observation.tables.contains_key(table));
+        if unseen.is_empty() {
+            return unseen;
+        }
+        let Some(planned) = self.deployment.tables_in_unsharded_plan(self.experiment, call) else {
+            return BTreeSet::new();
+        };
+        unseen.retain(|&table| !planned.contains(&self.experiment.design.tables[table].table));
+        unseen
+    }
+
     /// Finds out whether sharding has caused an error. A lost connection (SQLSTATE class 08) or a
     /// shutdown (57P) ends the run instead.
     fn classify(&mut self, call: &PlannedCall<'_>, error: postgres::Error) -> Result<Response> {
@@ -144,10 +171,7 @@ impl Session<'_> {
 
     /// Whether the unsharded database can plan the user's original statement.
     fn runs_unsharded(&mut self, call: &PlannedCall<'_>) -> bool {
-        let template = &self.experiment.advisor.input.workload.templates[call.statement.template];
-        let original = logged_statement(&instantiate(&template.sql, &call.statement.arguments));
-        let client = &mut self.deployment.unsharded.client;
-        original.is_ok_and(|sql| client.execute(&format!("EXPLAIN {sql}"), &[]).is_ok())
+        self.deployment.tables_in_unsharded_plan(self.experiment, call).is_some()
     }
 }
 

@@ -111,6 +111,30 @@ fn logged_arguments_that_need_more_than_the_route_refute_the_figures() {
 }
 
 #[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn a_table_that_the_statement_does_not_need_may_go_unread() {
+    let Some(_) = installed(Package::POSTGRES) else { return };
+    let cases = parse_cases(&fixture("unread-statements.txt"));
+    assert_outcomes(&cases, &run(&cases, Target::Postgres));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn a_table_that_the_export_has_lost_is_a_difference() {
+    let Some(_) = installed(Package::POSTGRES) else { return };
+    let advisor =
+        advisor(&parse_cases("- select * from tags where name = 'tag#'"), Target::Postgres);
+    let mut experiment = Experiment::new(&advisor).unwrap();
+    // The coordinator then answers with a constant-false filter, as it does for a contradiction.
+    experiment.edit_export = |setup| {
+        setup.coordinator_after_load.push("ALTER TABLE tags DETACH PARTITION shard_0.tags".into());
+    };
+    let result = experiment.run(&Servers::default()).unwrap();
+    assert!(!result.passed, "{result}");
+    assert!(result.to_string().contains("tags was used on the shards {}"), "{result}");
+}
+
+#[test]
 #[ignore = "full tier: needs MongoDB"]
 fn mongodb_confirms_the_routes_of_the_requests() {
     let Some(_) = installed(Package::MONGODB) else { return };
