@@ -11,8 +11,9 @@ pub enum Event {
     /// they test.
     TransactionEnd,
     Unanalyzed(UnanalyzedReason),
-    /// The server refused a statement, for example for its syntax, for a bad value, or because its
-    /// transaction had already failed. The statement is counted, but is not a call.
+    /// The server refused a statement, for example for its syntax, for a malformed literal or
+    /// parameter, or because its transaction had already failed. The statement is counted, but is
+    /// not a call.
     Rejected,
 }
 
@@ -38,10 +39,12 @@ pub enum UnanalyzedReason {
     /// The statement or its values exceed one of the limits that bound the memory of the proxy and
     /// the length of a recorded line.
     TooLarge,
-    /// The COMMIT of a transaction that was too long to hold back, and has been recorded in parts.
+    /// The end of a transaction that was too long to hold back, and has been recorded in parts.
     SplitTransaction,
     /// The text is not UTF-8, or its tokens or statements cannot be delimited reliably.
     Unreadable,
+    /// The statement's error does not show whether the server has accepted its text and run it.
+    AmbiguousError,
     UnknownPreparedStatement,
     /// The tracker could no longer match the server's responses to requests.
     LostTrack,
@@ -56,8 +59,9 @@ impl UnanalyzedReason {
             Self::Procedural => "DO block or fast-path function call",
             Self::ViewRefresh => "REFRESH MATERIALIZED VIEW",
             Self::TooLarge => "too large",
-            Self::SplitTransaction => "COMMIT of a long transaction that --savepoints has split",
+            Self::SplitTransaction => "end of a long transaction that --savepoints has split",
             Self::Unreadable => "unknown encoding or syntax",
+            Self::AmbiguousError => "error that does not show whether the statement ran",
             Self::UnknownPreparedStatement => "unknown prepared statement",
             Self::LostTrack => "unexpected sequence of messages",
         }

@@ -12,14 +12,22 @@
 //! its own. Only the end of a block tells the two apart, because a wrapper never commits. The calls
 //! of a block are therefore held back. If the client asks to commit, they form one transaction, and
 //! otherwise they are split as above.
+//!
+//! ROLLBACK TO is ambiguous in a similar way, because the savepoint still exists afterwards. Django
+//! releases it at once. Rails and SQLAlchemy *abandon* it, and go on with the test. Other clients
+//! *retry* their work within it. The savepoint is therefore taken to be abandoned until the client
+//! names it again, in RELEASE or in another ROLLBACK TO. The calls since the rollback are then
+//! moved into it. For example, after `SAVEPOINT s; a; ROLLBACK TO s; b; c`, the calls `b` and `c`
+//! are two transactions. If `RELEASE s` follows, they become one.
 
+use std::collections::VecDeque;
 use std::mem::take;
 use std::num::NonZeroUsize;
 
-/// The limit on the memory of a block's calls. A larger block is taken to be a test's wrapper, so
-/// that its calls can be passed on without waiting for its end.
+/// The limit on the memory of a block's calls. Beyond it, the oldest calls are passed on without
+/// waiting for the end of the block, which is taken to be a test's wrapper.
 const MAX_HELD_BYTES: usize = 1 << 20;
-/// Deeper savepoints are ignored. They cannot begin a transaction of the application.
+/// The limit on the savepoints that are remembered. Abandoned ones accumulate in a long block.
 const MAX_SAVEPOINTS: usize = 1_000;
 /// PostgreSQL truncates longer names.
 const MAX_NAME_LENGTH: usize = 63;
@@ -34,6 +42,14 @@ pub enum TransactionMode {
     Savepoints { depth: NonZeroUsize },
 }
 
+impl TransactionMode {
+    /// Whether a point within this many savepoints of a wrapper is outside the application's
+    /// transactions.
+    fn is_outside_transaction(self, open_savepoints: usize) -> bool {
+        matches!(self, Self::Savepoints { depth } if open_savepoints < depth.get())
+    }
+}
+
 /// The receiver of a session's calls, once it is known which of them form a transaction.
 pub trait TransactionSink {
     /// One execution of a statement.
@@ -45,52 +61,98 @@ pub trait TransactionSink {
     /// Ends the current transaction, which has at least one call.
     fn end_transaction(&mut self);
 
-    /// Notes the commit of a block that was too long to hold back, and has been passed on in parts.
-    fn note_split_commit(&mut self);
+    /// Notes that calls which were passed on as separate transactions may belong to one. This
+    /// happens only in a block that has exceeded a limit on its memory.
+    fn note_split_transaction(&mut self);
 }
 
 struct Savepoint {
     name: String,
-    /// A savepoint still exists after ROLLBACK TO. Django then releases it, but Rails and
-    /// SQLAlchemy just leave it behind, so it no longer counts towards the depth.
-    is_rolled_back: bool,
+    /// If the savepoint seems abandoned, the number of calls in the block before its rollback.
+    abandoned_at: Option<usize>,
 }
 
-/// A part of a block that the sink has yet to receive.
-enum Held<C> {
-    Call(C),
-    /// A transaction ends here if the block is a wrapper.
-    Boundary,
+/// A call that the sink has yet to receive.
+struct HeldCall<C> {
+    call: C,
+    bytes: usize,
+    /// The number of savepoints that enclose both this call and the next one. A wrapper is split
+    /// between the two if this is less than the depth of the application's savepoints.
+    shared_depth: usize,
 }
 
 /// The state of an open block.
 struct Block<C> {
-    /// The open savepoints, with the outermost first. Invariant: only the last can be marked as
-    /// rolled back.
+    /// The open savepoints, with the outermost first.
     savepoints: Vec<Savepoint>,
-    held: Vec<Held<C>>,
-    /// The size of all calls so far, including those that are no longer held.
-    call_bytes: usize,
+    /// Whether a savepoint is missing because of `MAX_SAVEPOINTS`.
+    has_forgotten_savepoint: bool,
+    held: VecDeque<HeldCall<C>>,
+    held_bytes: usize,
+    /// The number of calls that were passed on early because of `MAX_HELD_BYTES`.
+    passed_calls: usize,
 }
 
 impl<C> Block<C> {
     fn new() -> Self {
-        Self { savepoints: Vec::new(), held: Vec::new(), call_bytes: 0 }
+        Self {
+            savepoints: Vec::new(),
+            has_forgotten_savepoint: false,
+            held: VecDeque::new(),
+            held_bytes: 0,
+            passed_calls: 0,
+        }
     }
 
-    /// Whether the block is too long to hold back, and so is taken to be a wrapper.
-    fn has_overflowed(&self) -> bool {
-        self.call_bytes > MAX_HELD_BYTES
-    }
-
+    /// The number of open savepoints, without those that seem abandoned.
     fn depth(&self) -> usize {
-        self.savepoints.iter().filter(|savepoint| !savepoint.is_rolled_back).count()
+        self.savepoints.iter().filter(|savepoint| savepoint.abandoned_at.is_none()).count()
     }
 
-    /// The position of the innermost savepoint with this name.
-    fn find(&self, name: &str) -> Option<usize> {
+    fn hold(&mut self, call: C, bytes: usize) {
+        self.held_bytes += bytes;
+        self.held.push_back(HeldCall { call, bytes, shared_depth: self.depth() });
+    }
+
+    /// Removes the oldest call if the block holds too much. The latest call always stays, because
+    /// its `shared_depth` depends on the statements up to the next one.
+    fn take_excess_call(&mut self) -> Option<HeldCall<C>> {
+        if self.held_bytes <= MAX_HELD_BYTES || self.held.len() == 1 {
+            return None;
+        }
+        let oldest = self.held.pop_front()?;
+        self.held_bytes -= oldest.bytes;
+        self.passed_calls += 1;
+        Some(oldest)
+    }
+
+    /// Adds a savepoint. If there is no room, the oldest abandoned one is forgotten, or failing
+    /// that, the new one.
+    fn open(&mut self, savepoint: Savepoint) {
+        self.savepoints.push(savepoint);
+        if self.savepoints.len() > MAX_SAVEPOINTS {
+            let abandoned = self.savepoints.iter().position(|open| open.abandoned_at.is_some());
+            self.savepoints.remove(abandoned.unwrap_or(MAX_SAVEPOINTS));
+            self.has_forgotten_savepoint = true;
+        }
+    }
+
+    /// Removes the innermost savepoint with this name, and all those within it. If it seemed
+    /// abandoned, the calls since its rollback were a retry, and are moved into it.
+    fn close(&mut self, name: &str) -> Option<Savepoint> {
         let name = truncate(name);
-        self.savepoints.iter().rposition(|savepoint| savepoint.name == name)
+        let position = self.savepoints.iter().rposition(|savepoint| savepoint.name == name)?;
+        let savepoint = self.savepoints.drain(position..).next()?;
+        if let Some(first_call) = savepoint.abandoned_at {
+            let retried = self.held.iter_mut().skip(first_call.saturating_sub(self.passed_calls));
+            retried.for_each(|held| held.shared_depth += 1);
+        }
+        // The next call will be outside the savepoint, or in another attempt within it.
+        let depth = self.depth();
+        if let Some(latest) = self.held.back_mut() {
+            latest.shared_depth = latest.shared_depth.min(depth);
+        }
+        Some(savepoint)
     }
 }
 
@@ -114,9 +176,10 @@ impl<S: TransactionSink> Transactions<S> {
     /// Adds a call that holds about `bytes` of memory.
     pub fn add_call(&mut self, call: S::Call, bytes: usize) {
         let Some(block) = &mut self.block else { return self.emit(call) };
-        block.call_bytes = block.call_bytes.saturating_add(bytes);
-        block.held.push(Held::Call(call));
-        self.mark_boundary();
+        block.hold(call, bytes);
+        while let Some(oldest) = self.block.as_mut().and_then(Block::take_excess_call) {
+            self.emit_held(oldest, /* is_wrapper */ true);
+        }
     }
 
     /// Notes that a block is open. As on the server, this has no effect within a block.
@@ -130,63 +193,51 @@ impl<S: TransactionSink> Transactions<S> {
     /// form one transaction. Otherwise the block is taken for a wrapper, and is split.
     pub fn end(&mut self, is_commit: bool) {
         let block = self.block.take().unwrap_or_else(Block::new);
-        if is_commit && block.has_overflowed() {
-            self.sink.note_split_commit();
+        if is_commit && block.passed_calls > 0 {
+            self.sink.note_split_transaction();
         }
-        self.emit_held(block.held, /* is_wrapper */ !is_commit);
+        for held in block.held {
+            self.emit_held(held, /* is_wrapper */ !is_commit);
+        }
         self.close_transaction();
     }
 
-    /// Notes a SAVEPOINT. If the innermost savepoint has been rolled back, it is taken to be
-    /// abandoned, and the new one replaces it.
+    /// Notes a SAVEPOINT.
     pub fn open_savepoint(&mut self, name: &str) {
-        let Some(Block { savepoints, .. }) = &mut self.block else { return };
-        savepoints.pop_if(|last| last.is_rolled_back);
-        if savepoints.len() < MAX_SAVEPOINTS {
-            savepoints.push(Savepoint { name: truncate(name), is_rolled_back: false });
+        if let Some(block) = &mut self.block {
+            block.open(Savepoint { name: truncate(name), abandoned_at: None });
         }
     }
 
     /// Notes a RELEASE, which removes the savepoint and all those within it.
     pub fn release(&mut self, name: &str) {
         let Some(block) = &mut self.block else { return };
-        let Some(position) = block.find(name) else { return };
-        block.savepoints.truncate(position);
-        self.mark_boundary();
-    }
-
-    /// Notes a ROLLBACK TO, which keeps the savepoint but removes all those within it.
-    pub fn roll_back_to(&mut self, name: &str) {
-        let Some(block) = &mut self.block else { return };
-        let Some(position) = block.find(name) else { return };
-        block.savepoints.truncate(position + 1);
-        block.savepoints[position].is_rolled_back = true;
-        self.mark_boundary();
-    }
-
-    /// Notes that a transaction of a wrapped application would end here, unless its savepoint is
-    /// still open. A block that has overflowed passes on its calls at once.
-    fn mark_boundary(&mut self) {
-        let (Some(block), TransactionMode::Savepoints { depth }) = (&mut self.block, self.mode)
-        else {
-            return;
-        };
-        if block.depth() < depth.get() && !matches!(block.held.last(), Some(Held::Boundary)) {
-            block.held.push(Held::Boundary);
-        }
-        if block.has_overflowed() {
-            let held = take(&mut block.held);
-            self.emit_held(held, /* is_wrapper */ true);
-        }
-    }
-
-    fn emit_held(&mut self, held: Vec<Held<S::Call>>, is_wrapper: bool) {
-        for part in held {
-            match part {
-                Held::Call(call) => self.emit(call),
-                Held::Boundary if is_wrapper => self.close_transaction(),
-                Held::Boundary => {}
+        let may_be_split = match block.close(name) {
+            // The first calls of a long retry have been passed on as if they were outside it.
+            Some(Savepoint { abandoned_at: Some(first_call), .. }) => {
+                first_call < block.passed_calls && self.mode.is_outside_transaction(block.depth())
             }
+            Some(_) => false,
+            None => block.has_forgotten_savepoint,
+        };
+        if may_be_split {
+            self.sink.note_split_transaction();
+        }
+    }
+
+    /// Notes a ROLLBACK TO, which ends an attempt as RELEASE does, but keeps the savepoint.
+    pub fn roll_back_to(&mut self, name: &str) {
+        self.release(name);
+        if let Some(block) = &mut self.block {
+            let abandoned_at = Some(block.passed_calls + block.held.len());
+            block.open(Savepoint { name: truncate(name), abandoned_at });
+        }
+    }
+
+    fn emit_held(&mut self, held: HeldCall<S::Call>, is_wrapper: bool) {
+        self.emit(held.call);
+        if is_wrapper && self.mode.is_outside_transaction(held.shared_depth) {
+            self.close_transaction();
         }
     }
 

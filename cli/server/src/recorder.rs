@@ -67,9 +67,10 @@ impl TransactionSink for Recorder<'_> {
         self.engine.borrow_mut().report.add_transaction(&take(&mut self.log));
     }
 
-    fn note_split_commit(&mut self) {
+    fn note_split_transaction(&mut self) {
         let reason = "The transaction was too long to hold back, and was counted in parts.";
-        self.engine.borrow_mut().report.add_failure(Category::NotAnalyzed, "COMMIT", reason);
+        let text = "End of a long transaction";
+        self.engine.borrow_mut().report.add_failure(Category::NotAnalyzed, text, reason);
     }
 }
 

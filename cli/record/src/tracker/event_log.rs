@@ -23,7 +23,7 @@ impl TransactionSink for EventLog {
         self.transaction += 1;
     }
 
-    fn note_split_commit(&mut self) {
+    fn note_split_transaction(&mut self) {
         self.events.push(Event::Unanalyzed(UnanalyzedReason::SplitTransaction));
     }
 }

@@ -9,6 +9,17 @@ use std::fmt::Write;
 
 const BINARY_FORMAT: u16 = 1;
 
+/// The parts of ErrorResponse that show how far the server got with a statement.
+#[derive(Default)]
+pub(super) struct ErrorFields<'m> {
+    pub(super) sqlstate: &'m [u8],
+    /// Whether the error points into the statement's text.
+    pub(super) has_position: bool,
+    /// Whether the error arose in something that the statement called, such as a function or a
+    /// trigger. Those can raise any SQLSTATE.
+    pub(super) has_context: bool,
+}
+
 /// The unread part of a body. Each method returns `None` if the body ends too early.
 pub(super) struct Fields<'m>(pub(super) &'m [u8]);
 
@@ -49,9 +60,18 @@ impl<'m> Fields<'m> {
         literals.collect()
     }
 
-    /// Finds the SQLSTATE among the fields of ErrorResponse.
-    pub(super) fn sqlstate(&mut self) -> Option<&'m [u8]> {
-        std::iter::from_fn(|| self.string()).find_map(|field| field.strip_prefix(b"C"))
+    /// Reads ErrorResponse, each of whose fields is a string that starts with a letter.
+    pub(super) fn error(&mut self) -> ErrorFields<'m> {
+        let mut error = ErrorFields::default();
+        while let Some(field) = self.string() {
+            match field {
+                [b'C', sqlstate @ ..] => error.sqlstate = sqlstate,
+                [b'P', ..] => error.has_position = true,
+                [b'W', ..] => error.has_context = true,
+                _ => {}
+            }
+        }
+        error
     }
 
     fn short(&mut self) -> Option<u16> {

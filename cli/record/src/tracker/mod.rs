@@ -16,8 +16,9 @@
 //!
 //! `framer`, `fields` and `tags` read messages, which this module matches. `session` applies the
 //! confirmed requests, using `action` to classify statements, `names` to store prepared statements
-//! and `event_log` to collect calls. `quotes` finds the texts that cannot be read safely, and
-//! `embedded` finds a query within another command.
+//! and `event_log` to collect calls. `quotes` finds the texts that cannot be read safely,
+//! `embedded` finds a query within another command, and `outcome` tells whether a statement that
+//! failed has run.
 //!
 //! Invariant: memory is bounded, whatever either side sends. A tracker that cannot follow its
 //! connection counts all further statements as unanalyzed, and does not guess.
@@ -28,6 +29,7 @@ mod event_log;
 mod fields;
 mod framer;
 mod names;
+mod outcome;
 mod quotes;
 mod session;
 mod tags;
@@ -37,7 +39,8 @@ pub use shardlab_server::grouping::TransactionMode;
 use crate::{Event, UnanalyzedReason};
 use fields::Fields;
 use framer::{Framer, Message, OutOfStep};
-use session::{Outcome, Session};
+use outcome::Outcome;
+use session::Session;
 use std::collections::VecDeque;
 use tags::request::{
     BIND, CLOSE, COPY_DONE, COPY_FAIL, DESCRIBE, EXECUTE, FUNCTION_CALL, PARSE, QUERY, SYNC,
@@ -191,7 +194,7 @@ impl Tracker {
                 self.phase = Phase::Answered;
             }
             (COPY_IN, Some(QUERY | EXECUTE)) => self.is_copying_in = true,
-            (ERROR, oldest) => self.on_error(oldest, fields.sqlstate().unwrap_or_default())?,
+            (ERROR, oldest) => self.on_error(oldest, Outcome::of_error(&fields.error()))?,
             (READY_FOR_QUERY, oldest) => self.on_ready(oldest, fields.byte().ok_or(OutOfStep)?)?,
             (PARAMETER_STATUS, _) => self.session.on_setting(fields),
             (PARSE_COMPLETE | BIND_COMPLETE | CLOSE_COMPLETE | COMMAND_COMPLETE, _) => {
@@ -242,14 +245,14 @@ impl Tracker {
         Ok(())
     }
 
-    fn on_error(&mut self, oldest: Option<u8>, sqlstate: &[u8]) -> Result<(), OutOfStep> {
+    fn on_error(&mut self, oldest: Option<u8>, outcome: Outcome<'_>) -> Result<(), OutOfStep> {
         match oldest {
             // The error ends the connection, or comes from the commit at Sync.
             None | Some(SYNC) => {}
             Some(FUNCTION_CALL) => self.phase = Phase::Answered,
-            Some(QUERY) => self.finish_statement(Outcome::of_error(sqlstate))?,
+            Some(QUERY) => self.finish_statement(outcome)?,
             Some(EXECUTE) => {
-                self.finish_statement(Outcome::of_error(sqlstate))?;
+                self.finish_statement(outcome)?;
                 self.phase = Phase::SkippingToSync;
             }
             Some(_) => {

@@ -15,36 +15,14 @@ use super::event_log::{EventLog, held_bytes, ungrouped_call};
 use super::fields::Fields;
 use super::framer::{Message, OutOfStep};
 use super::names::NameTable;
+use super::outcome::Outcome;
 use super::quotes::may_be_misread;
 use crate::{Event, UnanalyzedReason};
 use shardlab_server::grouping::{TransactionMode, Transactions};
 use std::sync::Arc;
 
-/// The SQLSTATE classes of errors that a valid statement can meet while it runs: constraint
-/// violations (23), deadlocks and serialization failures (40), unavailable locks (55),
-/// cancellations (57) and raised exceptions (P0).
-const RUNTIME_ERROR_CLASSES: [&[u8]; 5] = [b"23", b"40", b"55", b"57", b"P0"];
 /// In Close and Describe, this marks the name of a statement and not of a portal.
 const STATEMENT_KIND: u8 = b'S';
-
-/// The way in which a statement ended.
-#[derive(Clone, Copy)]
-pub(super) enum Outcome<'m> {
-    /// The command tag, such as `COMMIT`, is empty if the portal has further rows.
-    Succeeded { command_tag: &'m [u8] },
-    /// The statement ran and failed, so it still counts as a call.
-    Failed,
-    /// The statement failed with any other error. Its text is not recorded, because after a mistake
-    /// in quoting, words that look like names may be parts of a value.
-    Rejected,
-}
-
-impl Outcome<'_> {
-    pub(super) fn of_error(sqlstate: &[u8]) -> Self {
-        let has_run = RUNTIME_ERROR_CLASSES.iter().any(|class| sqlstate.starts_with(class));
-        if has_run { Self::Failed } else { Self::Rejected }
-    }
-}
 
 struct PreparedStatement {
     /// The text, for SQL's EXECUTE.
@@ -197,7 +175,7 @@ impl Session {
     pub(super) fn on_query_result(&mut self, outcome: Outcome<'_>) {
         let action = match &mut self.query {
             // The server's limits do not bound the work of analyzing a text that it has refused.
-            _ if matches!(outcome, Outcome::Rejected) => Action::Ignore,
+            _ if matches!(outcome, Outcome::Rejected | Outcome::Ambiguous) => Action::Ignore,
             Ok(statements) => Action::of(&statements.next().unwrap_or_default()),
             Err(reason) => Action::Unanalyzed(*reason),
         };
@@ -235,8 +213,10 @@ impl Session {
     /// Records a statement that has ended. A statement that failed can still be a call, but only a
     /// successful one changes the prepared statements or the savepoints.
     fn apply(&mut self, action: &Action, parameters: &[String], outcome: Outcome<'_>) {
-        if matches!(outcome, Outcome::Rejected) {
-            return self.events().push(Event::Rejected);
+        match outcome {
+            Outcome::Rejected => return self.events().push(Event::Rejected),
+            Outcome::Ambiguous => return self.skip(UnanalyzedReason::AmbiguousError),
+            Outcome::Succeeded { .. } | Outcome::Failed => {}
         }
         match action {
             Action::Call(call) => match arguments(&call.slots, parameters) {

@@ -136,6 +136,15 @@ fn a_wrapped_test_passes_with_savepoints_but_a_real_transaction_does_not() {
 }
 
 #[test]
+fn a_retry_within_a_savepoint_is_checked_as_one_transaction() {
+    let script = "begin; savepoint s; rollback to s; update users set name = 'a' where id = 1; \
+        update users set name = 'a' where id = 2; release s; rollback";
+    let savepoints = TransactionMode::Savepoints { depth: NonZeroUsize::MIN };
+    let verdict = run(savepoints, script, default_policy());
+    assert_eq!(failing_categories(&verdict), ["cross-shard-write"]);
+}
+
+#[test]
 fn the_transactions_of_concurrent_sessions_are_kept_apart() {
     let passes = |sessions: [u64; 2]| {
         let check = DesignCheck::start(design()).unwrap();

@@ -56,12 +56,14 @@ pub(crate) fn sync() -> Vec<u8> {
 }
 
 /// Encodes responses that are separated by commas. A single character is the tag of an empty
-/// message, `!23505` is an error, `idle` and `block` are ReadyForQuery, and any other text is a
-/// command tag.
+/// message, `idle` and `block` are ReadyForQuery, and `!23505` is an error, which may have further
+/// fields, as in `!22P02 P9`. Any other text is a command tag.
 pub(crate) fn responses(script: &str) -> Vec<u8> {
     let encode = |response: &str| match response.as_bytes() {
         [tag] => message(*tag, b""),
-        [b'!', ..] => strings(b'E', &["SERROR", &response.replace('!', "C"), ""]),
+        [b'!', ..] => {
+            strings(b'E', &["SERROR", &response.replace('!', "C").replace(' ', "\0"), ""])
+        }
         b"idle" => message(b'Z', b"I"),
         b"block" => message(b'Z', b"T"),
         _ => strings(b'C', &[response]),

@@ -89,6 +89,42 @@ fn errors_in_pipelines_and_in_copy_leave_the_tracker_in_step() {
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
+fn a_data_error_is_a_call_unless_the_names_were_not_resolved() {
+    let Some(server) = TestServer::start(&[]) else { return };
+    server.administer(&format!(
+        "{TABLE}; insert into t values (1, 'x'), (2, 'y'); \
+         create function fail() returns int language plpgsql as 'begin raise syntax_error; end'"
+    ));
+    let proxy = TestProxy::with_values(server.port, "");
+    let mut client = config(proxy.port).connect(NoTls).unwrap();
+    client.batch_execute("prepare p (int, text) as delete from t where a = $1").unwrap();
+    let calls = [
+        "select 1/(a-a) from t",
+        "update t set a = b::int",
+        "select b::json from t",
+        "select (select a from t)",
+        "select fail() from t",
+    ];
+    let refused = [
+        "delete from t where a = 'x' and hunter2",
+        "delete from t where '{'::json is null and hunter2",
+        "delete from t where b::varchar(0) = hunter2",
+        r"delete from t where b = E'\u12' hunter2",
+        r"delete from t where b = E'\xff' hunter2",
+        "select * from (table t order by a fetch first null rows with ties) s where hunter2",
+        "execute p('x', hunter2)",
+    ];
+    for sql in calls.iter().chain(&refused) {
+        assert!(client.batch_execute(sql).is_err(), "{sql}");
+        assert!(client.execute(*sql, &[]).is_err(), "{sql}");
+    }
+    let recorded = proxy.stop();
+    assert_eq!(recorded.statements(), calls.map(|sql| [sql, sql]).concat());
+    assert!(!recorded.text.contains("hunter2"), "{}", recorded.text);
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
 fn notifications_and_cancel_requests_arrive() {
     let Some(server) = TestServer::start(&["statement_timeout=60s"]) else { return };
     let proxy = TestProxy::with_values(server.port, "");

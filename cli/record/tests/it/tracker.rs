@@ -44,6 +44,24 @@ fn invalid_statements_and_catalog_queries_are_not_calls() {
 }
 
 #[test]
+fn a_failed_statement_is_a_call_only_if_its_error_shows_that_it_ran() {
+    for (error, expected) in [
+        ("22012", &["delete from t []", "end"][..]),
+        ("21000", &["delete from t []", "end"]),
+        ("42703 Wtrigger", &["delete from t []", "end"]),
+        ("22P02 P9", &["rejected"]),
+        ("22P02 P9 WJSON", &["rejected"]),
+        ("42501", &["rejected"]),
+        ("22021", &["AmbiguousError"]),
+    ] {
+        let mut conversation = Conversation::new();
+        conversation.send(&[query("delete from t")]);
+        assert_eq!(conversation.receive(&format!("!{error}, idle")), expected, "{error}");
+        assert_in_step(&mut conversation);
+    }
+}
+
+#[test]
 fn an_error_skips_a_pipeline_up_to_its_sync() {
     let mut conversation = Conversation::new();
     conversation.send(&[parse("s", DELETE, &[])]);
