@@ -29,7 +29,8 @@ pub struct ValuePolicy {
 enum Role {
     /// A zone can reveal where a person lives, so every zone becomes UTC.
     TimeZone,
-    /// `LIMIT 1` stays, because a scalar subquery must not return several rows.
+    /// `LIMIT 1` and `FETCH FIRST 1 ROW` stay, because a scalar subquery must not return several
+    /// rows.
     RowLimit,
 }
 
@@ -83,13 +84,17 @@ fn parameter_roles(template: &str) -> BTreeMap<usize, Role> {
     while let Some(token) = tokens.next() {
         let precedes_zone = (token.is("at") && tokens.eat("time") && tokens.eat("zone"))
             || (token.is("timezone") && tokens.eat("("));
+        let precedes_limit =
+            token.is("limit") || (token.is("fetch") && (tokens.eat("first") || tokens.eat("next")));
         let role = if precedes_zone {
             Role::TimeZone
-        } else if token.is("limit") {
+        } else if precedes_limit {
             Role::RowLimit
         } else {
             continue;
         };
+        // Some ORMs write the value as `($1)` or as `CAST($1 AS bigint)`.
+        while tokens.eat("(") || tokens.eat("cast") {}
         let digits = tokens.peek().and_then(|next| next.text.strip_prefix('$'));
         if let Some(number) = digits.and_then(|digits| digits.parse().ok()) {
             roles.insert(number, role);

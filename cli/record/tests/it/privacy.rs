@@ -152,6 +152,24 @@ fn time_zones_and_single_row_limits_stay_valid() {
 }
 
 #[test]
+fn a_single_row_limit_stays_in_every_spelling() {
+    for limit in [
+        "fetch first $1 row only",
+        "offset 0 rows FETCH NEXT $1 ROWS ONLY",
+        "fetch first ($1::integer) rows only",
+        "limit ($1)",
+        "limit cast($1 as bigint)",
+    ] {
+        let template = format!("select (select a from t {limit})");
+        let stored =
+            |value| apply(&ValuePolicy::new(/* keeps_values */ false), &template, &[value]);
+        // A digit is its own pseudonym under one key in nine.
+        assert!((0..20).all(|_| stored("1") == ["1"]), "{limit}");
+        assert_ne!(stored("123456789012"), ["123456789012"], "{limit}");
+    }
+}
+
+#[test]
 fn no_part_of_an_unescaped_password_is_taken_for_the_host() {
     for password in ["a@b?c", "a@b/c", "a@b#c", "1/c", "1?c"] {
         let url = format!("postgresql://ann:{password}@localhost/shop");
