@@ -12,7 +12,7 @@
 //!   after `privacy` has replaced the values, with the help of `secrets`. `check` is the sink that
 //!   routes the calls under a design.
 //! - `command` connects these parts as its `arguments` say, and prints the `summary` at exit.
-//!   `child` runs the user's tests in the meantime.
+//!   `child` runs the user's tests in the meantime, in the `environment` that directs them here.
 //!
 //! The crate `shardlab_advisor` defines *template* and *call*. These terms are local:
 //!
@@ -28,6 +28,7 @@ mod arguments;
 mod check;
 mod child;
 mod command;
+mod environment;
 mod event;
 mod privacy;
 mod proxy;

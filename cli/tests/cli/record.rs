@@ -165,6 +165,19 @@ fn the_command_is_directed_to_the_proxy() {
 
 #[test]
 #[cfg(unix)]
+fn the_command_keeps_its_tls_for_other_servers() {
+    let directory = tempfile::tempdir().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut command = record(directory.path(), &listener);
+    command.env("PGSSLMODE", "verify-full").env("DATABASE_URL", "postgres://other:5432/shop");
+    let output =
+        command.args(["--", "sh", "-c", "echo $PGSSLMODE $DATABASE_URL"]).output().unwrap();
+    assert!(output.stdout.starts_with(b"verify-full postgres://other:5432/shop\n"), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("the proxy offers no TLS"));
+}
+
+#[test]
+#[cfg(unix)]
 fn an_interrupted_command_is_ended_and_does_not_pass() {
     let directory = tempfile::tempdir().unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();

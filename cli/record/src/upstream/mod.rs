@@ -14,7 +14,7 @@ mod tls;
 mod url;
 
 pub(crate) use link::Link;
-pub(crate) use url::DEFAULT_PORT;
+pub(crate) use url::{ADDRESS_PARAMETERS, DEFAULT_PORT};
 
 use self::url::{Settings, SslMode};
 use crate::proxy::SSL_REQUEST;

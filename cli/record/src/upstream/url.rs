@@ -9,6 +9,8 @@ use std::path::PathBuf;
 use url::{Host, Position, Url};
 
 pub(crate) const DEFAULT_PORT: u16 = 5432;
+/// The parameters with which a URL can lead elsewhere than to its host and port.
+pub(crate) const ADDRESS_PARAMETERS: [&str; 4] = ["host", "hostaddr", "port", "service"];
 const EXPECTED_URL: &str = "expected a URL such as postgresql://localhost:5432/shop, with one host. \
     Unix sockets are not supported, because peer authentication would let every local user in";
 
@@ -78,9 +80,7 @@ impl Settings {
 fn check_parameter(name: &str, value: &str) -> Result<(), String> {
     let problem = match (name, value) {
         ("sslmode" | "sslrootcert", _) => return Ok(()),
-        ("host" | "hostaddr" | "port" | "service", _) => {
-            "put the host and the port before the path"
-        }
+        _ if ADDRESS_PARAMETERS.contains(&name) => "put the host and the port before the path",
         ("sslcert" | "sslkey", _) => "every local user could log in with that certificate",
         ("channel_binding" | "gssencmode", "require") => "it rules out a proxy",
         ("ssl" | "requiressl", _) => "use sslmode",
