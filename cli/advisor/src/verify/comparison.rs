@@ -7,8 +7,8 @@
 //! A route is found without the arguments and the rows, so a call can depart from it for a reason
 //! that the report could not know. Such an `Exception` normally applies only if the statement
 //! allows for it. For example, `WHERE $1 IS NULL OR tenant_id = $1` is a scatter, but the server
-//! may prune it to one shard once it knows `$1`. A scatter that neither has its key under an OR nor
-//! tests it for NULL must not be pruned.
+//! may prune it to one shard once it knows `$1`. A scatter that does not have its key under an OR
+//! must not be pruned.
 //!
 //! A table that the call only reads may be used on no shard at all, as under `WHERE false`. The
 //! same would be observed if the export had lost the table, so this needs separate evidence that
