@@ -19,7 +19,9 @@ use crate::types::{base_name, defined_by, renamed_to, widest};
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::{format, vec::Vec};
-use shardlab_advisor_model::{Column, Index, RefusedConstraint, Relation, Schema, Table, Target};
+use shardlab_advisor_model::{
+    Column, Exclusion, ExclusionElement, Index, RefusedConstraint, Relation, Schema, Table, Target,
+};
 use shardlab_sql::parse::type_ddl::{TypeAction, TypeChange};
 
 /// Stands in place of the table in the omission of a view.
@@ -38,7 +40,8 @@ pub fn checked_schema(schema: &Schema) -> Schema {
 /// Like `checked_schema`, but also omits the domains if `target` lacks them.
 pub(crate) fn checked_for(schema: &Schema, target: Target) -> Schema {
     let mut checked = schema.clone();
-    let Schema { prerequisites, tables, views, omitted, omitted_views } = &mut checked;
+    let Schema { prerequisites, tables, views, omitted, omitted_views, unexported: _ } =
+        &mut checked;
     let mut checker = Checker { table: TYPES.into(), omitted, omitted_types: BTreeSet::new() };
     checker.check_prerequisites(prerequisites);
     if target == Target::CockroachDb {
@@ -161,13 +164,23 @@ impl Checker<'_> {
     }
 
     fn check_table(&mut self, table: &mut Table) {
-        let Table { name, columns, indexes, foreign_keys, checks, rows: _, bytes: _, sample: _ } =
-            table;
+        let Table {
+            name,
+            columns,
+            indexes,
+            foreign_keys,
+            checks,
+            exclusions,
+            rows: _,
+            bytes: _,
+            sample: _,
+        } = table;
         self.table.clone_from(name);
         for column in columns {
             self.check_column(column);
         }
         indexes.retain_mut(|index| self.check_index(index));
+        exclusions.retain_mut(|exclusion| self.check_exclusion(exclusion));
         for relation in foreign_keys {
             self.check_foreign_key(relation);
         }
@@ -189,6 +202,8 @@ impl Checker<'_> {
             mysql_type,
             not_null: _,
             is_serial: _,
+            // The plan uses this name only if a checked prerequisite has it.
+            sequence: _,
             stats: _,
         } = column;
         // A column needs the same definition as a cast to its type does.
@@ -220,7 +235,15 @@ impl Checker<'_> {
     /// Returns whether the index can stay. Without its predicate, a unique index would refuse valid
     /// rows, so it is omitted as a whole.
     fn check_index(&mut self, index: &mut Index) -> bool {
-        let Index { name, expression, predicate, columns: _, is_unique: _, is_primary: _ } = index;
+        let Index {
+            name,
+            expression,
+            predicate,
+            columns: _,
+            is_unique: _,
+            is_primary: _,
+            timing: _,
+        } = index;
         let subject = format!("Index {name}");
         if let Some(keys) = expression
             && !self.reprint(keys, fragment::index_keys, &subject)
@@ -231,6 +254,21 @@ impl Checker<'_> {
             Some(condition) => self.reprint(condition, fragment::expression, &subject),
             None => true,
         }
+    }
+
+    /// Returns whether the constraint can stay.
+    fn check_exclusion(&mut self, exclusion: &mut Exclusion) -> bool {
+        let Exclusion { name, method, elements, predicate, timing: _ } = exclusion;
+        let subject = format!("Exclusion constraint {name}");
+        !elements.is_empty()
+            && self.reprint(method, fragment::exclusion_method, &subject)
+            && elements.iter_mut().all(|ExclusionElement { key, operator }| {
+                self.reprint(key, fragment::index_keys, &subject)
+                    && self.reprint(operator, fragment::exclusion_operator, &subject)
+            })
+            && predicate
+                .as_mut()
+                .is_none_or(|sql| self.reprint(sql, fragment::expression, &subject))
     }
 
     fn check_foreign_key(&mut self, relation: &mut Relation) {

@@ -12,13 +12,13 @@
 //! they are, which is safe because `Plan::new` has parsed and reprinted them; see `checked`.
 
 use crate::migration::psql_file;
-use crate::plan::{Plan, PlannedTable};
+use crate::plan::{KeptExclusion, Plan, PlannedTable, Progression};
 use crate::quote::{
     MAX_NAME_BYTES, identifier, identifiers, is_allowed_in_file, join, postgres_literal, restricted,
 };
 use crate::types::{base_name, is_scalar};
 use alloc::{format, string::String, vec, vec::Vec};
-use shardlab_advisor_model::{Column, ExportFile, Index, Kind, Relation};
+use shardlab_advisor_model::{Column, ExportFile, Index, Kind, Relation, Timing};
 
 /// Statements as the text of a file.
 pub(crate) fn script(statements: &[String]) -> String {
@@ -63,11 +63,41 @@ pub(crate) fn create_table(
         let (name, key) = (identifier(&index.name), identifiers(&index.columns));
         parts.push(format!("CONSTRAINT {name} PRIMARY KEY ({key}){key_options}"));
     }
+    // Only a constraint can be deferrable, and not an index.
+    let is_deferrable = |index: &Index| index.is_unique && !index.timing.is_not_deferrable();
+    for index in table.indexes.iter().filter(|index| is_deferrable(index)) {
+        let (name, key) = (identifier(&index.name), identifiers(&index.columns));
+        parts.push(format!("CONSTRAINT {name} UNIQUE ({key}){}", timing_clause(index.timing)));
+    }
+    parts.extend(table.exclusions.iter().map(exclusion));
     parts.extend(table.checks.iter().map(|condition| format!("CHECK ({condition})")));
     let mut statements = vec![format!("CREATE TABLE {} {}", identifier(&table.name), body(&parts))];
-    let secondary = table.indexes.iter().filter(|index| !index.is_primary);
+    let secondary = table.indexes.iter().filter(|index| !index.is_primary && !is_deferrable(index));
     statements.extend(secondary.filter_map(|index| create_index(table, index, /* mode */ "")));
     statements
+}
+
+/// The DEFERRABLE clause with a leading space, or nothing.
+fn timing_clause(timing: Timing) -> &'static str {
+    match timing {
+        Timing::NotDeferrable => "",
+        Timing::InitiallyImmediate => " DEFERRABLE",
+        Timing::InitiallyDeferred => " DEFERRABLE INITIALLY DEFERRED",
+    }
+}
+
+fn exclusion(KeptExclusion { name, declared }: &KeptExclusion) -> String {
+    let elements = join(&declared.elements, ", ", |element| {
+        format!("{} WITH {}", element.key, element.operator)
+    });
+    let predicate = declared.predicate.as_ref().map(|condition| format!(" WHERE ({condition})"));
+    format!(
+        "CONSTRAINT {} EXCLUDE USING {} ({elements}){}{}",
+        identifier(name),
+        declared.method,
+        predicate.unwrap_or_default(),
+        timing_clause(declared.timing)
+    )
 }
 
 /// The USING clause of an index. The advisor's schema does not record index methods, so the method
@@ -138,23 +168,40 @@ pub(crate) fn create_sequences(table: &PlannedTable) -> impl Iterator<Item = Str
         .map(|sequence| format!("CREATE SEQUENCE IF NOT EXISTS {}", identifier(sequence)))
 }
 
-/// Moves each sequence past the loaded rows, and never backwards.
-pub(crate) fn advance_sequences(table: &PlannedTable) -> impl Iterator<Item = String> {
-    table.sequences.iter().map(|(column, sequence)| {
-        let sequence = postgres_literal(&identifier(sequence));
-        let largest =
-            format!("SELECT max({})::bigint FROM {}", identifier(column), identifier(&table.name));
-        format!("SELECT setval({sequence}, greatest(nextval({sequence}), ({largest})))")
+/// Moves each sequence past the loaded rows, and never backwards. The rows do not show where a
+/// cyclic sequence stands, so it is left alone.
+pub(crate) fn advance_sequences(plan: &Plan) -> impl Iterator<Item = String> {
+    plan.tables.iter().flat_map(move |table| {
+        table.sequences.iter().filter_map(move |(column, sequence)| {
+            let progression = plan.progression(sequence);
+            let furthest = furthest_value(&table.name, column, progression);
+            let further = if progression.increment > 0 { "greatest" } else { "least" };
+            let sequence = postgres_literal(&identifier(sequence));
+            (!progression.is_cyclic).then(|| {
+                format!("SELECT setval({sequence}, {further}(nextval({sequence}), ({furthest})))")
+            })
+        })
     })
+}
+
+/// A query for the last value of a progression that a column has reached. For example, if the
+/// progression is 5, 15, 25 and so on, and the largest value is 18, the result is 15.
+fn furthest_value(table: &str, column: &str, progression: Progression) -> String {
+    let Progression { start, increment, end, .. } = progression;
+    let (aggregate, comparison) = if increment > 0 { ("max", "<=") } else { ("min", ">=") };
+    let column = identifier(column);
+    let mut value = format!("{aggregate}({column})::bigint");
+    if increment != 1 {
+        value = format!("{start} + ({value} - {start}) / {increment} * {increment}");
+    }
+    let filter = end.map(|end| format!(" WHERE {column} {comparison} {end}")).unwrap_or_default();
+    format!("SELECT {value} FROM {}{filter}", identifier(table))
 }
 
 /// The script to run once the rows are copied. Adding the foreign keys this late lets the tables be
 /// loaded in any order.
 pub(crate) fn after_load(plan: &Plan) -> ExportFile {
-    let statements: Vec<_> = plan
-        .tables
-        .iter()
-        .flat_map(|table| foreign_keys(table).chain(advance_sequences(table)))
-        .collect();
+    let keys = plan.tables.iter().flat_map(foreign_keys);
+    let statements: Vec<_> = keys.chain(advance_sequences(plan)).collect();
     psql_file("after-load.sql", "Adds the foreign keys and advances the sequences.", &statements)
 }

@@ -48,6 +48,33 @@ pub struct Schema {
     /// Omitted views are listed apart, because they matter only to targets that get views.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub omitted_views: Vec<RefusedConstraint>,
+    /// The objects of which the advisor reads only the names, in ascending order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unexported: Vec<UnexportedObject>,
+}
+
+/// An object that changes the database's behavior, and that no export carries.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct UnexportedObject {
+    pub kind: UnexportedKind,
+    /// Includes the table where names are unique only within one, as in `audit on orders`.
+    pub name: String,
+}
+
+/// The kind of an `UnexportedObject`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum UnexportedKind {
+    /// The row-level security of a table.
+    RowSecurity,
+    Policy,
+    Trigger,
+    Rule,
+    /// A function, a procedure or an aggregate.
+    Function,
+    Extension,
+    /// An exclusion constraint on a single partition, or in the schema of a share link.
+    Exclusion,
 }
 
 /// A table's definition, with whatever the input shows of its size and its rows.
@@ -61,6 +88,8 @@ pub struct Table {
     pub foreign_keys: Vec<Relation>,
     /// The conditions of the CHECK constraints, in PostgreSQL's syntax.
     pub checks: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub exclusions: Vec<Exclusion>,
     /// The number of rows in the real table, if known.
     pub rows: Option<u64>,
     /// The size of the real table on disk, if known.
@@ -86,6 +115,9 @@ pub struct Column {
     pub generated: Option<String>,
     /// Whether a sequence fills the column, as with `serial` or `AUTO_INCREMENT`.
     pub is_serial: bool,
+    /// The sequence of a serial column, if the schema names it. Several columns may share one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sequence: Option<String>,
     pub stats: Option<ColumnStats>,
     /// The original type, if the schema came from MySQL.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -185,6 +217,57 @@ pub struct Index {
     pub is_primary: bool,
     /// The WHERE condition of a partial index.
     pub predicate: Option<String>,
+    #[serde(skip_serializing_if = "Timing::is_not_deferrable")]
+    pub timing: Timing,
+}
+
+/// The moment at which a constraint is checked.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Timing {
+    /// As each row is written.
+    #[default]
+    NotDeferrable,
+    /// At the end of the statement, unless SET CONSTRAINTS defers the check.
+    InitiallyImmediate,
+    /// At COMMIT.
+    InitiallyDeferred,
+}
+
+impl Timing {
+    #[must_use]
+    pub fn is_not_deferrable(&self) -> bool {
+        *self == Self::NotDeferrable
+    }
+}
+
+/// An exclusion constraint, which forbids two rows for which the operators of all elements hold.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Exclusion {
+    pub name: String,
+    /// The index method, such as `gist`.
+    pub method: String,
+    pub elements: Vec<ExclusionElement>,
+    /// The WHERE condition of a partial constraint.
+    pub predicate: Option<String>,
+    pub timing: Timing,
+}
+
+impl Exclusion {
+    /// The keys and the predicate.
+    pub fn expressions_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        self.elements.iter_mut().map(|element| &mut element.key).chain(&mut self.predicate)
+    }
+}
+
+/// One comparison of an exclusion constraint, such as `during WITH &&`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ExclusionElement {
+    /// A column or an expression, written like the key of an index.
+    pub key: String,
+    pub operator: String,
 }
 
 /// A declared or inferred foreign key: `columns` of `table` refer to `parent_columns` of `parent`.

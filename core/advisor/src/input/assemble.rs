@@ -56,15 +56,12 @@ struct TotalSize {
 
 pub(super) fn assemble(mut files: Vec<Contents>) -> Result<Input> {
     let catalog = read_definitions(&mut files);
-    let templates: Vec<_> =
-        files.iter().flat_map(|file| &file.recorder.recording.templates).cloned().collect();
+    let has_queries = files.iter().any(|file| !file.recorder.recording.templates.is_empty());
     // One of several rotated logs may well be idle, so this fails only if no file has a query.
-    if templates.is_empty()
-        && let Some(log) = files.iter().find(|file| file.recorder.recording.is_traced)
-    {
+    if !has_queries && let Some(log) = files.iter().find(|file| file.recorder.recording.is_traced) {
         return in_file(&log.source.name, Err(IDLE_LOG.into()));
     }
-    let mut schema = catalog.schema(&templates);
+    let mut schema = catalog.schema();
     if schema.tables.is_empty() {
         schema.tables = tables_from_rows(&files)?;
     }
@@ -110,6 +107,11 @@ fn read_definitions(files: &mut [Contents]) -> Catalog {
         }
     }
     let mut catalog = Catalog::default();
+    for file in files.iter_mut().filter(|file| !file.is_query_log) {
+        for change in take(&mut file.unexported) {
+            change.apply(&mut catalog.unexported);
+        }
+    }
     let mut scripts: Vec<_> = files.iter_mut().filter(|file| !file.ddl.is_empty()).collect();
     // Migrations must keep their order, but a file that only adds indexes or constraints cannot be
     // read before the tables exist. Such files before the first table therefore move to the end.

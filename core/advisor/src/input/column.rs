@@ -250,17 +250,17 @@ pub(super) fn convert(draft: &ColumnDraft, definitions: &Definitions, types: &Us
         Some(Generation::Computed(expression)) => Some(expression.clone()),
         Some(Generation::Identity) | None => None,
     };
-    let is_serial = kind == Kind::Integer
-        && (draft.auto_increments
-            || is_identity
-            || default.as_deref().is_some_and(calls_sequence)
-            || serial_base(&draft.data_type.name).is_some());
+    // These declarations imply NOT NULL, whereas a default that calls `nextval` does not.
+    let is_declared_serial = kind == Kind::Integer
+        && (draft.auto_increments || is_identity || serial_base(&draft.data_type.name).is_some());
+    let is_serial = is_declared_serial
+        || (kind == Kind::Integer && default.as_deref().is_some_and(calls_sequence));
     Column {
         name: draft.name.clone(),
         sql_type,
         kind,
         enum_labels,
-        not_null: draft.not_null || is_serial,
+        not_null: draft.not_null || is_declared_serial,
         default: if is_serial { None } else { default },
         generated,
         is_serial,

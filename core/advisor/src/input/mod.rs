@@ -30,6 +30,7 @@
 
 mod assemble;
 mod column;
+mod exclusions;
 mod file;
 mod formats;
 mod gzip;
@@ -45,6 +46,7 @@ mod residue;
 mod rows;
 mod sampler;
 mod schema;
+mod sequences;
 mod statement;
 mod statistics;
 mod table_names;
@@ -52,6 +54,7 @@ mod template;
 #[cfg(test)]
 mod tests;
 mod type_inference;
+mod unexported;
 mod validate;
 
 use crate::model::Input;

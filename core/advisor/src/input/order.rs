@@ -25,6 +25,7 @@ fn sort_constraints(table: &mut Table) {
         .sort_by_cached_key(|index| (!index.is_primary, index.columns.clone(), index.name.clone()));
     table.foreign_keys.sort_by_cached_key(|key| (key.columns.clone(), key.parent.clone()));
     table.checks.sort();
+    table.exclusions.sort_by(|left, right| left.name.cmp(&right.name));
 }
 
 /// Sorts the templates by their text, and renumbers the sampled calls to match.

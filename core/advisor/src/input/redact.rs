@@ -17,7 +17,7 @@ use super::scanner::{Class, Syntax, scan};
 use super::statement::created_name;
 use super::statistics::quantiles;
 use super::template::{expects_sequence, rewrite};
-use crate::model::{ColumnStats, Input, Schema, Table, Workload};
+use crate::model::{ColumnStats, Input, Schema, Table, UnexportedKind, UnexportedObject, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -45,6 +45,7 @@ type Replace<'a> = &'a mut dyn FnMut(&str) -> String;
 pub fn redact(input: &Input) -> Input {
     let mut input = input.clone();
     input.schema.tables.iter_mut().for_each(strip_table);
+    strip_exclusions(&mut input.schema);
     input.schema.prerequisites.retain_mut(strip_prerequisite);
     thin_sample(&mut input.workload);
     for call in input.workload.sample.iter_mut().flatten() {
@@ -77,6 +78,18 @@ fn strip_table(table: &mut Table) {
     // Pseudonyms would violate the CHECK constraints.
     table.checks.clear();
     table.columns.iter_mut().flat_map(|column| &mut column.stats).for_each(thin_stats);
+}
+
+/// Keeps only the names of the exclusion constraints. Pseudonyms would break their expressions, as
+/// in `tsrange(starts, ends, '[]')`.
+fn strip_exclusions(schema: &mut Schema) {
+    for table in &mut schema.tables {
+        for exclusion in take(&mut table.exclusions) {
+            let name = format!("{} on {}", exclusion.name, table.name);
+            schema.unexported.push(UnexportedObject { kind: UnexportedKind::Exclusion, name });
+        }
+    }
+    schema.unexported.sort();
 }
 
 fn thin_stats(stats: &mut ColumnStats) {

@@ -8,20 +8,25 @@
 
 use super::column::{self, UserTypes};
 use super::count;
+use super::exclusions::{Exclusions, TableExclusion, timing};
 use super::formats::Contents;
 use super::mysql_types::MysqlTypes;
 use super::scanner::{Class, Syntax, scan};
+use super::sequences::Sequences;
 use super::statement::{split, table_name};
-use super::template::{expects_sequence, rewrite};
-use crate::model::{Column, Index, Relation, Schema, Table, Template};
+use super::template::rewrite;
+use crate::model::{
+    Column, Exclusion, Index, Relation, Schema, Table, UnexportedKind, UnexportedObject,
+};
 use alloc::collections::BTreeMap;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_import::draft::{
-    ForeignKeyDraft, IndexDraft, TableDistribution, TableDraft, UniqueKeyDraft,
+    ColumnDraft, ForeignKeyDraft, IndexDraft, TableDistribution, TableDraft, UniqueKeyDraft,
 };
+use shardlab_sql_import::lexer::tokenize;
 use shardlab_sql_import::reader::QualifiedName;
 use shardlab_sql_import::{Definitions, ImportWarning};
 
@@ -31,15 +36,25 @@ const MAX_LISTED: usize = 10;
 const MAX_WARNINGS: usize = 20;
 /// Ends the search for a partition's root, even if a damaged schema has a cycle of parents.
 const MAX_PARTITION_DEPTH: usize = 8;
-/// The beginnings of the importer's warnings that do not affect a design.
-const IRRELEVANT_WARNINGS: [&str; 6] =
-    ["partition bounds", "ownership", "AUTO_INCREMENT", "COLLATE", "schemas", "index on a single"];
+/// The beginnings of the importer's warnings that do not affect a design, or that are about
+/// definitions which the advisor reads itself.
+const IRRELEVANT_WARNINGS: [&str; 7] = [
+    "EXCLUDE",
+    "partition bounds",
+    "ownership",
+    "AUTO_INCREMENT",
+    "COLLATE",
+    "schemas",
+    "index on a single",
+];
 
 /// The definitions read so far, from all files.
 #[derive(Default)]
 pub(super) struct Catalog {
     definitions: Definitions,
     mysql_types: MysqlTypes,
+    exclusions: Exclusions,
+    pub(super) unexported: BTreeSet<UnexportedObject>,
     /// The parent of each partition, by the partition's `imported_name`.
     parents: BTreeMap<String, QualifiedName>,
 }
@@ -65,6 +80,7 @@ impl Catalog {
         let mut known: BTreeSet<_> = self.definitions.tables().iter().map(identity).collect();
         let warnings = self.definitions.read(ddl);
         self.mysql_types.read(ddl);
+        self.exclusions.read(ddl);
         let mut relevant = warnings.iter().filter(|warning| is_relevant(warning));
         file.source
             .warnings
@@ -106,9 +122,6 @@ impl Catalog {
         warn("Foreign keys to partitions or unknown tables or columns are ignored", &mut |table| {
             table.foreign_keys.iter().any(|key| self.foreign_key(table, key).is_none())
         });
-        warn("Unique keys are exported without DEFERRABLE", &mut |table| {
-            table.unique_keys.iter().any(|key| !key.timing_sql.is_empty())
-        });
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -140,8 +153,7 @@ impl Catalog {
         self.definitions.table(path).map_or(&path.name, |draft| &draft.name).as_str()
     }
 
-    /// Builds the schema. The `templates` are needed to find the sequences that queries use.
-    pub(super) fn schema(&self, templates: &[Template]) -> Schema {
+    pub(super) fn schema(&self) -> Schema {
         let prerequisites: Vec<String> = split(self.definitions.types_script(), Syntax::Postgres)
             .into_iter()
             .map(|sql| sql.trim().into())
@@ -155,37 +167,55 @@ impl Catalog {
         let drafts = self.definitions.tables().iter().filter(|draft| {
             !draft.is_partition && !draft.columns.is_empty() && seen.insert(&draft.name)
         });
+        let mut sequences = Sequences::new(&self.definitions);
         let mut schema = Schema {
             prerequisites,
-            tables: drafts.map(|draft| self.table(draft, &types)).collect(),
+            tables: drafts.map(|draft| self.table(draft, &types, &mut sequences)).collect(),
             views: self.definitions.views(),
             omitted: Vec::new(),
             omitted_views: Vec::new(),
+            unexported: self.unexported.iter().cloned().collect(),
         };
         make_index_names_unique(&mut schema.tables);
+        self.add_exclusions(&mut schema);
         // Sequences come first, since a domain's default may use one.
-        schema.prerequisites.splice(..0, self.used_sequences(&schema, templates));
+        let sequences = sequences.into_statements(|name| seen.iter().any(|table| *table == name));
+        schema.prerequisites.splice(..0, sequences);
         schema
     }
 
-    /// Serial columns bring their own sequences, so only those used elsewhere are needed.
-    fn used_sequences(&self, schema: &Schema, templates: &[Template]) -> Vec<String> {
-        let columns = schema.tables.iter().flat_map(|table| &table.columns);
-        let defaults = columns.flat_map(|column| &column.default);
-        let queries = templates.iter().map(|template| &template.sql);
-        let mut used = BTreeSet::new();
-        let all_sql = defaults.chain(&schema.prerequisites).chain(&schema.views).chain(queries);
-        // Most statements have no string, and need not be scanned.
-        for sql in all_sql.filter(|sql| sql.contains('\'')) {
-            used.extend(sequences_named_in(sql));
+    /// Gives the tables their exclusion constraints. That of a single partition has no table.
+    fn add_exclusions(&self, schema: &mut Schema) {
+        for TableExclusion { table, exclusion } in &self.exclusions.0 {
+            let name = self.imported_name(table);
+            if let Some(table) = schema.tables.iter_mut().find(|table| table.name == name) {
+                let translate = |sql: &String| self.definitions.translate(&tokenize(sql));
+                let predicate = exclusion.predicate.as_ref().map(translate);
+                table.exclusions.push(Exclusion { predicate, ..exclusion.clone() });
+            } else {
+                let name = format!("{} on {name}", exclusion.name);
+                schema.unexported.push(UnexportedObject { kind: UnexportedKind::Exclusion, name });
+            }
         }
-        // Removing the name keeps a sequence that is defined twice from being listed twice.
-        let sequences = self.definitions.sequences().iter();
-        let needed = sequences.filter(|sequence| used.remove(&sequence.name));
-        needed.map(|sequence| sequence.sql.clone()).collect()
+        schema.unexported.sort();
     }
 
-    fn table(&self, draft: &TableDraft, types: &UserTypes) -> Table {
+    fn column(
+        &self,
+        table: &str,
+        draft: &ColumnDraft,
+        types: &UserTypes,
+        sequences: &mut Sequences,
+    ) -> Column {
+        let column = column::convert(draft, &self.definitions, types);
+        Column {
+            mysql_type: self.mysql_types.get(table, &draft.name).cloned(),
+            sequence: sequences.add_column(table, draft, &column, &self.definitions),
+            ..column
+        }
+    }
+
+    fn table(&self, draft: &TableDraft, types: &UserTypes, sequences: &mut Sequences) -> Table {
         let mut seen = BTreeSet::new();
         let columns = draft.columns.iter().filter(|column| seen.insert(&column.name));
         let keys = draft.unique_keys.iter().filter_map(|key| unique_key(draft, key));
@@ -195,10 +225,7 @@ impl Catalog {
         let mut table = Table {
             name: draft.name.clone(),
             columns: columns
-                .map(|column| Column {
-                    mysql_type: self.mysql_types.get(&draft.name, &column.name).cloned(),
-                    ..column::convert(column, &self.definitions, types)
-                })
+                .map(|column| self.column(&draft.name, column, types, sequences))
                 .collect(),
             indexes: distinct(keys.chain(indexes)),
             foreign_keys: distinct(foreign_keys),
@@ -243,17 +270,6 @@ impl Catalog {
 
 fn is_relevant(warning: &ImportWarning) -> bool {
     !IRRELEVANT_WARNINGS.iter().any(|start| warning.reason.starts_with(start))
-}
-
-/// The sequences that `sql` names in calls such as `nextval('public.ids')`, without their schemas.
-fn sequences_named_in(sql: &str) -> impl Iterator<Item = String> {
-    let arguments = scan(sql)
-        .filter(move |token| token.class == Class::Text && expects_sequence(&sql[..token.start]));
-    arguments.filter_map(|token| {
-        let text = token.value(Syntax::Postgres);
-        let path = table_name(&mut scan(&text))?;
-        Some(path.name)
-    })
 }
 
 /// Adds a warning that lists the first `items`, unless there are none.
@@ -346,6 +362,7 @@ fn unique_key(table: &TableDraft, key: &UniqueKeyDraft) -> Option<Index> {
         columns: resolve_columns(table, &key.columns)?,
         is_unique: true,
         is_primary: key.primary,
+        timing: timing(key.timing_sql),
         ..Index::default()
     })
 }

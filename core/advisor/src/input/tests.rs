@@ -550,7 +550,6 @@ fn losses_and_ambiguities_are_reported() {
     };
     warns(b"create table v (a int); create table v (b int);", "first of several definitions");
     warns(b"create table v (a int references gone (id));", "Foreign keys");
-    warns(b"create table v (a int unique deferrable);", "DEFERRABLE");
     warns(b"a,b\n1,x\n", "named after table t");
     warns(b"a,b\n1,\xe9\n", "not UTF-8");
     warns(b"table_schema,table_name,table_rows\nshop,t,1\nstaging,t,2\n", "several schemas");

@@ -13,12 +13,14 @@ use shardlab_advisor::export::quote::{identifier, identifiers};
 use shardlab_advisor::model::{Cell, Table};
 use std::io::Write;
 
-/// Lists statements that drop a table's CHECK constraints and its partial and expression indexes.
+/// Lists statements that drop a table's CHECK and exclusion constraints, and its partial and
+/// expression indexes.
 const DROP_STATEMENTS: &str = "\
     SELECT format('ALTER TABLE %s DROP CONSTRAINT %I', conrelid::regclass, conname) \
-    FROM pg_constraint WHERE conrelid = to_regclass($1) AND contype = 'c' UNION ALL \
+    FROM pg_constraint WHERE conrelid = to_regclass($1) AND contype IN ('c', 'x') UNION ALL \
     SELECT format('DROP INDEX %s', indexrelid::regclass) \
-    FROM pg_index WHERE indrelid = to_regclass($1) AND num_nonnulls(indexprs, indpred) > 0";
+    FROM pg_index WHERE indrelid = to_regclass($1) AND num_nonnulls(indexprs, indpred) > 0 \
+    AND NOT indisexclusion";
 
 /// The number of words by which an error identifies a statement.
 const QUOTED_WORDS: usize = 4;
@@ -43,7 +45,7 @@ impl Deployment {
         experiment: &Experiment<'_>,
         setup: &Setup,
     ) -> Result<()> {
-        let original = unsharded_setup(&experiment.advisor.input.schema);
+        let original = unsharded_setup(&experiment.advisor.input.schema, &experiment.design);
         apply(&mut self.unsharded, original.types.iter().chain(&original.coordinator))?;
         for sql in &setup.views {
             // If a view fails here, the statements that use it do too, and are not compared.

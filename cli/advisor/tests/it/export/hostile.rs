@@ -6,7 +6,9 @@ use shardlab_advisor::Advisor;
 use shardlab_advisor::export::quote::{identifier, literal};
 use shardlab_advisor::export::{checked_schema, export};
 use shardlab_advisor::input::{InMemoryFile, read_all};
-use shardlab_advisor::model::{Call, Column, ExportFile, Index, Input, Options, Schema, Target};
+use shardlab_advisor::model::{
+    Call, Column, Exclusion, ExclusionElement, ExportFile, Index, Input, Options, Schema, Target,
+};
 use shardlab_advisor_cli::servers::run;
 use std::{fs, process::Command};
 
@@ -66,12 +68,25 @@ pub(super) fn tamper(schema: &mut Schema, attack: &str) -> usize {
         Index { expression: sql(), is_unique: true, ..Index::default() },
         Index { columns: vec![name], predicate: sql(), ..Index::default() },
     ]);
+    for [method, key, operator, predicate] in [
+        [attack, "id", "=", "true"],
+        ["gist", attack, "=", "true"],
+        ["gist", "id", attack, "true"],
+        ["gist", "id", "=", attack],
+    ] {
+        table.exclusions.push(Exclusion {
+            method: method.into(),
+            elements: vec![ExclusionElement { key: key.into(), operator: operator.into() }],
+            predicate: Some(predicate.into()),
+            ..Exclusion::default()
+        });
+    }
     table.foreign_keys[0].actions = format!(", add check ({attack})");
     let [first, second, ..] = &mut table.columns[..] else { panic!("too few columns") };
     (first.default, second.generated) = (sql(), sql());
     second.sql_type = format!("int check ({attack})");
     schema.prerequisites.push(format!("create domain d as int check ({attack})"));
-    8
+    12
 }
 
 /// Checks the rules of each file's language that hold whatever the input is.

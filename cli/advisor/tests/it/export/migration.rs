@@ -12,7 +12,7 @@ use shardlab_advisor::model::{Options, Placement, TableDesign, Target};
 const HELPERS: &str = include_str!("fixtures/online/common.sh");
 const LAST_LINE: &str = "The script has ended";
 
-fn run(case: &Case, script: &str) {
+pub(super) fn run(case: &Case, script: &str) {
     let Some(rehearsal) = Rehearsal::start(Target::Postgres, "true") else { return };
     for database in ["source", "target", "shard0", "shard1"] {
         rehearsal.recreate(database);

@@ -1,6 +1,7 @@
 //! Repairs and exported files.
 
 mod attacks;
+mod behavior;
 mod cases;
 mod guarantees;
 mod hostile;

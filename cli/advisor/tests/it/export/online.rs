@@ -16,13 +16,13 @@ const PAUSE: &str = "    CALL shardlab.pause_writes(writable);\n";
 static MACHINE: Mutex<()> = Mutex::new(());
 
 /// The replacement of some text in an exported file.
-struct PlantedBug<'a> {
+pub(super) struct PlantedBug<'a> {
     file: &'a str,
     old: &'a str,
     new: &'a str,
 }
 
-fn advisor(Case { schema, design, .. }: Case) -> Advisor {
+pub(super) fn advisor(Case { schema, design, .. }: Case) -> Advisor {
     let pin = |TableDesign { table, placement, key, global_indexes, .. }| {
         let has_key = Placement::has_key(placement);
         let (placement, key) = ((!has_key).then_some(placement), has_key.then_some(key));
@@ -34,7 +34,7 @@ fn advisor(Case { schema, design, .. }: Case) -> Advisor {
 }
 
 /// `None` if PostgreSQL is missing.
-fn rehearse(advisor: &Advisor, bug: Option<&PlantedBug<'_>>) -> Option<MigrationReport> {
+pub(super) fn rehearse(advisor: &Advisor, bug: Option<&PlantedBug<'_>>) -> Option<MigrationReport> {
     Package::POSTGRES.find(None).map_err(report_skipped).ok()?;
     let _turn = MACHINE.lock().unwrap_or_else(PoisonError::into_inner);
     let plant = |files: &mut [ExportFile]| {

@@ -6,9 +6,11 @@ use postgres::{Client, error::SqlState};
 use shardlab_advisor::model::Target;
 use shardlab_advisor_cli::Result;
 
-/// The shards' databases. A subscription connects without the client's environment.
+/// The shards' databases. A subscription connects without the client's environment. The function is
+/// the stand-in that `Rehearsal` gives to every database.
 pub(super) const ENTER_ADDRESSES: &str = r#"uri() { echo "postgresql:///$1?host=$PGHOST&user=postgres"; }
-export SOURCE=$(uri source) TARGET=$(uri target) SHARDS="$(uri shard0) $(uri shard1)""#;
+export SOURCE=$(uri source) TARGET=$(uri target) SHARDS="$(uri shard0) $(uri shard1)"
+export REVIEWED=function.uuidv7"#;
 
 fn migrate(rehearsal: &Rehearsal, case: &Case) -> Result<String> {
     for database in ["target", "shard0", "shard1"] {

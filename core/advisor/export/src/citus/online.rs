@@ -49,6 +49,9 @@ pub(super) fn files(plan: &Plan, shards: usize) -> [ExportFile; 4] {
         constraints.push(drop_constraint(&relation.table, &relation.name));
     }
     for (table, source) in plan.tables.iter().zip(&plan.source.tables) {
+        for exclusion in source.exclusions.iter().filter(|declared| !table.keeps(declared)) {
+            constraints.push(drop_constraint(&table.name, &exclusion.name));
+        }
         constraints.extend(require_key(table, source));
         constraints.extend(replace_indexes(table, source));
     }

@@ -27,6 +27,7 @@ pub use functions::{is_harmless_function, is_system_relation};
 use alloc::{format, string::String, vec::Vec};
 use core::fmt;
 use shardlab_sql::Dialect;
+use shardlab_sql::parse::schema::DefineSequence;
 use shardlab_sql::parse::statement::{ParsedStatement, Statement};
 use shardlab_sql::parse::type_ddl::{TypeAction, TypeChange};
 use tokens::{Kind, Token, print, split_at_commas, tokenize};
@@ -98,6 +99,20 @@ pub(crate) fn index_keys(text: &str) -> Result<String> {
         check_expression(without_key_options(key))?;
     }
     Ok(print(&tokens))
+}
+
+/// The index method of an exclusion constraint.
+pub(crate) fn exclusion_method(text: &str) -> Result<String> {
+    one_of(&["btree", "gist", "hash", "spgist"], text)
+}
+
+/// An operator of an exclusion constraint. These are the built-in ones that are commutative.
+pub(crate) fn exclusion_operator(text: &str) -> Result<String> {
+    one_of(&["=", "<>", "!=", "&&", "-|-", "~="], text)
+}
+
+fn one_of(allowed: &[&str], text: &str) -> Result<String> {
+    if allowed.contains(&text) { Ok(text.into()) } else { Err(Rejection::Syntax) }
 }
 
 /// Whether `column` is by itself one of the `keys` of an expression index, as `a` is in
@@ -204,6 +219,14 @@ fn type_change(tokens: &[Token], change: &TypeChange, created: &mut Vec<String>)
 pub(crate) fn type_action(text: &str) -> Option<TypeAction> {
     match parse_between("", &tokenize(text).ok()?, "").ok()? {
         Statement::Type(statement) => Some(statement.action),
+        _ => None,
+    }
+}
+
+/// The definition in a checked prerequisite, or `None` if that is not about a sequence.
+pub(crate) fn sequence_definition(text: &str) -> Option<DefineSequence> {
+    match parse_between("", &tokenize(text).ok()?, "").ok()? {
+        Statement::DefineSequence(definition) => Some(definition),
         _ => None,
     }
 }

@@ -270,10 +270,11 @@ fn create_step(plan: &Plan, deployment: &Deployment) -> String {
         return text
             + "Views, functions, triggers, grants and expression indexes are not exported.";
     }
-    text += "Extensions, functions, triggers, grants, row security, exclusion constraints, \
-             collations, index options (also DEFERRABLE and NULLS NOT DISTINCT) and existing \
-             partitions are not exported. Each serial column gets a sequence of its own, with a \
-             step of 1. First create the extensions and functions that the definitions use.";
+    text += "Extensions, functions, triggers, rules, grants, row-level security, collations, index \
+             options (also NULLS NOT DISTINCT) and existing partitions are not exported. An \
+             identity column becomes a column with a default. Sequences keep their names and \
+             options, also if several columns or none use them. First create the extensions and \
+             functions that the definitions use.";
     let omitted: Vec<_> = plan.tables.iter().flat_map(ddl::omitted_indexes).collect();
     if !omitted.is_empty() {
         text += &format!(

@@ -64,8 +64,13 @@ impl Widening<'_> {
             Some("Only the order of the columns changes.".into())
         } else if let Some(lookup) = self.unique_lookup().filter(|_| self.maintains_lookups()) {
             let name = &lookup.table.name;
+            let upserts = if target == Target::Postgres {
+                " A duplicate with another shard key is an error even under ON CONFLICT DO NOTHING."
+            } else {
+                ""
+            };
             Some(format!(
-                "{name} keeps the values unique, at the cost of a write to a second shard."
+                "{name} keeps the values unique, at the cost of a write to a second shard.{upserts}"
             ))
         } else if let Some(relation) = parent {
             let parent = &relation.parent;

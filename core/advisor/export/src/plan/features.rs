@@ -1,12 +1,9 @@
-//! Repairs the sequences, expressions and key lengths that the target database cannot keep.
+//! Repairs the expressions and key lengths that the target database cannot keep.
 //!
 //! A schema relies on features that are simple on one server, but that a sharded database may lack.
-//! Each repair tells the user what the application must now do itself. This module makes three
+//! Each repair tells the user what the application must now do itself. This module makes two
 //! kinds:
 //!
-//! - A serial column needs one counter for all shards. With MySQL's AUTO_INCREMENT, for example,
-//!   every shard would hand out the ID 1. The column therefore gets a named, central sequence if
-//!   the target has sequences. Otherwise the application must generate the values.
 //! - Only a target that speaks PostgreSQL's dialect can evaluate the schema's expressions. The
 //!   others lose CHECK constraints, generated columns and defaults, except for the simple defaults
 //!   that `mysql` translates for Vitess.
@@ -16,18 +13,14 @@
 //! The parent module gives the order of the repairs, and `lookups` explains lookup tables. The
 //! crate root defines *repair*.
 
-use super::{Names, PlannedTable, is_relational, prefixed, speaks_postgres};
+use super::{PlannedTable, prefixed, speaks_postgres};
 use crate::mysql;
 use crate::quote::join;
-use crate::types::{base_name, scale};
+use crate::types::scale;
 use alloc::{collections::BTreeMap, format, vec::Vec};
 use shardlab_advisor_model::{Column, Kind, Target};
 
-pub(super) fn repair(table: &mut PlannedTable, target: Target, names: &mut Names) {
-    let serials: Vec<_> = table.columns.iter().filter(|column| column.is_serial).cloned().collect();
-    for column in &serials {
-        repair_sequence(table, column, target, names);
-    }
+pub(super) fn repair(table: &mut PlannedTable, target: Target) {
     if !speaks_postgres(target) {
         drop_expressions(table, target);
     }
@@ -52,40 +45,6 @@ fn report_rounded_decimals(table: &mut PlannedTable) {
             "Round the values. Store them as text instead if every digit matters.",
         );
     }
-}
-
-/// Gives a serial column a sequence if the target has one for it, and reports any restriction.
-fn repair_sequence(table: &mut PlannedTable, column: &Column, target: Target, names: &mut Names) {
-    const GENERATE: &str = "Generate the values in the application, for example as Snowflake IDs. \
-                            They are no longer consecutive.";
-    let constraint = format!("Sequence of {}", column.name);
-    if !is_relational(target) {
-        table.record_repair(&constraint, "The target has no sequences.", GENERATE);
-        return;
-    }
-    if target == Target::Vitess && !table.sequences.is_empty() {
-        table.record_repair(&constraint, "Vitess allows one sequence per table.", GENERATE);
-        return;
-    }
-    let name = names.allocate(&format!("{}_{}_seq", table.name, column.name));
-    match target {
-        // A table that is written on one server can use its sequence as before.
-        _ if !table.is_sharded() => {}
-        Target::Vitess => table.record_repair(
-            &constraint,
-            "AUTO_INCREMENT would generate the same values on every shard.",
-            &format!(
-                "Use the Vitess sequence {name}. Inserts then depend on the unsharded keyspace."
-            ),
-        ),
-        Target::Citus if base_name(&column.sql_type) != "bigint" => table.record_repair(
-            &constraint,
-            "Citus workers can draw only from bigint sequences.",
-            "Keep it on the coordinator. Inserts cannot be sent directly to a worker.",
-        ),
-        _ => {}
-    }
-    table.sequences.insert(column.name.clone(), name);
 }
 
 /// Reports the checks, generated columns and defaults that a target without PostgreSQL's

@@ -18,7 +18,8 @@ pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
         return;
     }
     for column in owner.design.global_indexes.clone() {
-        let is_unique = owner.is_unique(core::slice::from_ref(&column));
+        let timing = owner.unique_index(core::slice::from_ref(&column)).map(|index| index.timing);
+        let is_unique = timing.is_some();
         if target == Target::Vitess && !is_unique && owner.primary_key().is_empty() {
             owner.record_repair(
                 &format!("Global index ({column})"),
@@ -29,7 +30,11 @@ pub(super) fn add(owner: &mut PlannedTable, target: Target, names: &mut Names) {
         }
         let name = names.allocate(&format!("{}_by_{column}", owner.name));
         let mut table = lookup_table(owner, name, &column);
-        let index = lookup_index(&table, is_unique, target);
+        let mut index = lookup_index(&table, is_unique, target);
+        // The entries pass through the same duplicates as their rows, but a primary key that is
+        // deferrable could not identify them for replication.
+        index.timing = timing.unwrap_or_default();
+        index.is_primary &= index.timing.is_not_deferrable();
         table.indexes.push(index);
         owner.lookups.push(Lookup { column, is_unique, table });
     }
@@ -56,6 +61,7 @@ fn lookup_table(owner: &PlannedTable, name: String, column: &str) -> PlannedTabl
         default: None,
         generated: None,
         is_serial: false,
+        sequence: None,
         mysql_type: (original.mysql_type.clone())
             .map(|declared| MysqlType { is_set_on_update: false, ..declared }),
         ..original.clone()

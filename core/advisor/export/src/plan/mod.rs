@@ -10,8 +10,9 @@
 //!    co-location group, and all later passes depend on these.
 //! 2. `foreign_keys` keeps, widens or drops each foreign key. It must see the parents' unique
 //!    constraints as they were declared, before step 6 widens them.
-//! 3. `features` handles sequences and expressions, and shortens the columns of the foreign keys
-//!    that step 2 has kept if they are too long for the target.
+//! 3. `sequences`, `exclusions` and `timing` handle serial columns, exclusion constraints and
+//!    DEFERRABLE. `features` handles expressions, and shortens the columns of the foreign keys that
+//!    step 2 has kept if they are too long for the target.
 //! 4. `unique::ensure_primary_key` adds a primary key where the target needs one.
 //! 5. `lookups` builds the global indexes. Their entries hold the primary key from step 4, and a
 //!    lookup table is unique if its column is still unique on its own.
@@ -24,11 +25,19 @@
 
 mod actions;
 mod duplicates;
+mod exclusions;
 mod features;
 mod foreign_keys;
 mod keys;
 mod lookups;
+mod sequences;
+mod timing;
+mod unexported;
 mod unique;
+
+pub(crate) use exclusions::{BTREE_GIST, KeptExclusion, needs_btree_gist};
+pub(crate) use sequences::Progression;
+pub(crate) use timing::has_deferred_constraints;
 
 use crate::checked::checked_for;
 use crate::quote::{MAX_NAME_BYTES, is_word_character, restricted};
@@ -45,15 +54,17 @@ use shardlab_advisor_model::{
 /// A schema after all repairs for one design and target, from which the export is rendered.
 pub(crate) struct Plan {
     pub target: Target,
-    /// The statements that create types and sequences, which must run before the tables are
-    /// created.
+    /// The statements that create extensions, types and sequences, which must run before the tables
+    /// are created.
     pub prerequisites: Vec<String>,
+    /// The sequences that the prerequisites create.
+    pub sequences: sequences::Sequences,
     pub tables: Vec<PlannedTable>,
     pub views: Vec<String>,
     /// The checked schema with the backfilled keys, before any repair.
     pub source: Schema,
-    /// A repair that applies to many tables alike and is reported only once.
-    common_repair: Option<RefusedConstraint>,
+    /// The repairs that do not belong to a single table.
+    common_repairs: Vec<RefusedConstraint>,
 }
 
 /// A table as the target stores it: its repaired definition, and its part of the design.
@@ -66,6 +77,7 @@ pub(crate) struct PlannedTable {
     pub foreign_keys: Vec<Relation>,
     /// The conditions of the CHECK constraints.
     pub checks: Vec<String>,
+    pub exclusions: Vec<KeptExclusion>,
     pub design: TableDesign,
     /// The lookup tables that implement this table's global indexes.
     pub lookups: Vec<Lookup>,
@@ -103,27 +115,47 @@ impl Plan {
             source.omitted_views.clear();
         }
         let Schema { prerequisites, tables, views, .. } = source.clone();
+        let sequences = sequences::declared(&prerequisites);
         // Views share a namespace with tables, and `users_by_email` is a likely name for either.
-        let view_name = |sql: &String| {
-            defined_by(sql, "create view").or_else(|| defined_by(sql, "create or replace view"))
-        };
-        let view_names: Vec<_> = views.iter().filter_map(view_name).collect();
-        let mut names = Names::new(tables.iter().map(|table| &table.name).chain(&view_names));
+        let view_names: Vec<_> = views.iter().filter_map(|sql| view_name(sql)).collect();
+        let sequence_names = sequences.keys().filter(|_| speaks_postgres(target));
+        let table_names = tables.iter().map(|table| &table.name);
+        let mut names = Names::new(table_names.chain(&view_names).chain(sequence_names));
         let tables = tables.into_iter().zip(design.tables.iter().cloned());
         let tables = tables.map(|(table, design)| PlannedTable::new(table, design)).collect();
-        let mut plan = Self { target, prerequisites, tables, views, source, common_repair: None };
+        let common_repairs = Vec::new();
+        let mut plan =
+            Self { target, prerequisites, sequences, tables, views, source, common_repairs };
         plan.derive_not_null(design);
         keys::repair(&mut plan);
         foreign_keys::repair(&mut plan);
-        for table in &mut plan.tables {
-            features::repair(table, target, &mut names);
+        for (table, declared) in plan.tables.iter_mut().zip(&plan.source.tables) {
+            sequences::assign(table, &plan.sequences, target, &mut names);
+            exclusions::repair(table, &declared.exclusions, target, &mut names);
+            timing::repair(table, target);
+            features::repair(table, target);
             unique::ensure_primary_key(table, target);
             lookups::add(table, target, &mut names);
             unique::repair(table, target);
             table.name_indexes(&mut names);
         }
+        unexported::report(&mut plan);
+        sequences::report_losses(&mut plan);
         unique::report_upserts(&mut plan);
+        plan.require_extensions();
         plan
+    }
+
+    /// Adds the extensions that the kept constraints need to the prerequisites.
+    pub(crate) fn require_extensions(&mut self) {
+        if needs_btree_gist(self) {
+            self.prerequisites.insert(0, format!("CREATE EXTENSION IF NOT EXISTS {BTREE_GIST}"));
+        }
+    }
+
+    /// The values of a sequence. One that the schema does not declare counts from 1.
+    pub(crate) fn progression(&self, sequence: &str) -> Progression {
+        self.sequences.get(sequence).copied().unwrap_or_default()
     }
 
     /// Marks a backfilled key NOT NULL if every row is certain to inherit a value. The row has a
@@ -153,7 +185,7 @@ impl Plan {
     pub(crate) fn omissions_and_repairs(&self) -> impl Iterator<Item = &RefusedConstraint> {
         let repairs = self.tables.iter().flat_map(|table| &table.repairs);
         let omissions = self.source.omitted.iter().chain(&self.source.omitted_views);
-        omissions.chain(&self.common_repair).chain(repairs)
+        omissions.chain(&self.common_repairs).chain(repairs)
     }
 }
 
@@ -286,6 +318,11 @@ impl Names {
         }
         name
     }
+}
+
+/// The name of the view that a statement creates, in lower case.
+pub(crate) fn view_name(sql: &str) -> Option<String> {
+    defined_by(sql, "create view").or_else(|| defined_by(sql, "create or replace view"))
 }
 
 /// Whether the target accepts PostgreSQL's dialect of SQL.

@@ -59,7 +59,7 @@ pub(super) fn is_plain(index: &Index) -> bool {
     index.expression.is_none() && index.predicate.is_none()
 }
 
-fn describe(index: &Index) -> String {
+pub(super) fn describe(index: &Index) -> String {
     let kind = if index.is_primary { "PRIMARY KEY" } else { "UNIQUE" };
     let key = index.expression.clone().unwrap_or_else(|| index.columns.join(", "));
     let predicate = index.predicate.as_ref().map(|condition| format!(" WHERE {condition}"));
@@ -170,7 +170,7 @@ pub(super) fn report_upserts(plan: &mut Plan) {
     let has_remote_key = |table: &PlannedTable| {
         !table.is_reference() && table.indexes.iter().any(|index| index.is_unique)
     };
-    plan.common_repair = match plan.target {
+    let repair = match plan.target {
         Target::Postgres if plan.tables.iter().any(has_remote_key) => Some(RefusedConstraint {
             table: "All but reference tables".into(),
             constraint: "PRIMARY KEY, UNIQUE".into(),
@@ -190,4 +190,5 @@ pub(super) fn report_upserts(plan: &mut Plan) {
         }),
         _ => None,
     };
+    plan.common_repairs.extend(repair);
 }

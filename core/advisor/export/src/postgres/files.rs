@@ -14,8 +14,8 @@ const VALIDATION: &str = "Validated on a real server: the test suite applies exp
     verify --migrate` do so with yours.";
 
 const REQUIREMENTS: &str = "Create an empty database on the coordinator and on each shard. All \
-    servers and psql must be PostgreSQL 15 or later, with the contrib modules dblink and \
-    postgres_fdw available. All databases must have the same encoding. Export `SOURCE`, `TARGET` \
+    servers and psql must be PostgreSQL 15 or later, with the contrib modules, such as dblink and \
+    postgres_fdw. All databases must have the same encoding. Export `SOURCE`, `TARGET` \
     with the coordinator's URI, and `SHARDS` with the shards' URIs, separated by spaces. Each URI \
     must name a superuser, and must work from every server, including its own. The coordinator \
     keeps using a shard's parameters, such as `sslmode`.\n\n\
@@ -33,6 +33,17 @@ const DIFFERENCES: &[&str] = &[
      `lock_timeout` on the shards, because deadlocks across them are not detected.",
     "`ON CONFLICT (columns)` works only on reference tables. Elsewhere, use `ON CONFLICT DO \
      NOTHING` followed by an UPDATE.",
+    "`ON CONFLICT DO NOTHING` skips only duplicates with the same shard key. If a lookup table \
+     keeps a column unique and the duplicate has another shard key, the INSERT fails with SQLSTATE \
+     23505 and changes nothing. On such a table, insert under a savepoint and catch that error.",
+    "A constraint that is INITIALLY DEFERRED stays so. The coordinator has every written shard \
+     check it before the first one commits, so a violation changes nothing. That costs each \
+     writing transaction a read of `pg_locks`, and a round trip to each shard that it has written. \
+     The check covers the writes made with the user mapping of the role that commits, so use one \
+     mapping `FOR PUBLIC` if views or functions write as another role. It is exported only if \
+     the schema has such a constraint, so do not add the first one by hand.",
+    "`SET CONSTRAINTS ALL IMMEDIATE` reaches the shards, but the command can neither name one of \
+     their constraints nor defer one that is INITIALLY IMMEDIATE.",
     "A shard refuses an UPDATE that would move a row to another shard. Delete and insert instead.",
     "Joins with reference tables run on the coordinator, which has its own copy.",
 ];

@@ -8,8 +8,10 @@
 //!
 //! An unsharded table is a foreign table on `shard_0`. A reference table is local to the
 //! coordinator, and triggers copy it to every shard. Triggers also maintain the lookup tables. All
-//! rows must therefore be written through the coordinator.
+//! rows must therefore be written through the coordinator. Further triggers, which `deferred`
+//! explains, keep the violation of a deferred constraint from committing on only some shards.
 
+mod deferred;
 mod files;
 pub(crate) mod online;
 mod triggers;
@@ -93,19 +95,26 @@ pub fn setup(schema: &Schema, design: &Design, endpoints: &[Endpoint]) -> Setup 
 }
 
 /// The statements that create the original schema on one server, which has the coordinator's place
-/// in the result. A rehearsal of the migration uses that server as its source.
+/// in the result. A rehearsal of the migration uses that server as its source. The exclusion
+/// constraints that `design` loses are left out, as the user must accept that loss separately.
 #[must_use]
-pub fn unsharded_setup(schema: &Schema) -> Setup {
+pub fn unsharded_setup(schema: &Schema, design: &Design) -> Setup {
     let names = schema.tables.iter().map(|table| table.name.clone());
     let tables = names.map(|table| TableDesign { table, ..TableDesign::default() }).collect();
-    let plan = Plan::new(schema, &Design { tables }, Target::Postgres);
+    let mut plan = Plan::new(schema, &Design { tables }, Target::Postgres);
+    let sharded = Plan::new(schema, design, Target::Postgres);
+    for (table, sharded_table) in plan.tables.iter_mut().zip(&sharded.tables) {
+        table.exclusions.retain(|kept| sharded_table.keeps(&kept.declared));
+    }
+    plan.prerequisites.clone_from(&plan.source.prerequisites);
+    plan.require_extensions();
     let mut setup = Setup { types: plan.prerequisites.clone(), ..Setup::default() };
     for table in &plan.tables {
         let definition = ddl::create_table(table, ddl::columns(table), /* key_options */ "");
         setup.coordinator.extend(ddl::create_sequences(table).chain(definition));
-        let after_load = ddl::foreign_keys(table).chain(ddl::advance_sequences(table));
-        setup.coordinator_after_load.extend(after_load);
+        setup.coordinator_after_load.extend(ddl::foreign_keys(table));
     }
+    setup.coordinator_after_load.extend(ddl::advance_sequences(&plan));
     setup
 }
 
@@ -119,7 +128,7 @@ fn setup_of(plan: &Plan, servers: &[ServerOptions]) -> Setup {
         tables.flat_map(ddl::foreign_keys).collect()
     };
     let references = plan.tables.iter().filter(|table| table.is_reference());
-    let sequences = plan.tables.iter().flat_map(ddl::advance_sequences);
+    let sequences = ddl::advance_sequences(plan);
     Setup {
         types: plan.prerequisites.clone(),
         shards: (0..shards).map(|shard| shard_statements(plan, shard, shards)).collect(),
@@ -157,6 +166,7 @@ fn shard_statements(plan: &Plan, shard: usize, shards: usize) -> Vec<String> {
             statements.extend(guard(table, &bounds(shard, shards)));
         }
     }
+    statements.extend(deferred::shard_statements(plan));
     statements
 }
 
@@ -201,6 +211,7 @@ fn coordinator_statements(plan: &Plan, servers: &[ServerOptions]) -> Vec<String>
             statements.push(foreign_table(&identifier(&table.name), &body, /* shard */ 0));
         }
     }
+    statements.extend(deferred::coordinator_statements(plan, servers.len()));
     statements
 }
 

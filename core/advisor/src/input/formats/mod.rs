@@ -71,6 +71,8 @@ pub(super) struct Contents {
     pub(super) ends_mid_line: bool,
     /// The file's schema definitions, with each statement on its original line.
     pub(super) ddl: String,
+    /// The statements that create or drop triggers, policies and the like, in their order.
+    pub(super) unexported: Vec<super::unexported::Change>,
     /// Whether a SQL file is a log or a list of queries, rather than a schema or a migration.
     pub(super) is_query_log: bool,
     pub(super) recorder: Recorder,

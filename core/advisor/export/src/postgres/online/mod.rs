@@ -14,7 +14,8 @@
 //!
 //! 1. `backfill` adds the missing shard keys and lookup tables to the source, because a row filter
 //!    sees only the columns of its own row. See `migration-triggers.sql` and
-//!    `migration-backfill.sql`.
+//!    `migration-backfill.sql`. Before that, `migration-behavior.sql` names what the target would
+//!    lack.
 //! 2. `create` creates the target's tables, which refuse writes until the switch. See
 //!    `migration-fence.sql`.
 //! 3. `copy` starts replication, and waits until the shards have caught up. See
@@ -31,6 +32,7 @@
 //! rows of literals in `migration-plan.sql`, so a hostile name never reaches a shell script.
 
 mod estimate;
+mod inventory;
 mod runbook;
 
 pub(crate) use runbook::steps;
@@ -47,7 +49,7 @@ macro_rules! scripts {
     ($($name:literal),* $(,)?) => { [$(($name, include_str!(concat!("scripts/", $name)))),*] };
 }
 
-const SCRIPTS: [(&str, &str); 17] = scripts![
+const SCRIPTS: [(&str, &str); 18] = scripts![
     "migrate.sh",
     "migration-common.sql",
     "migration-coverage.sql",
@@ -56,6 +58,7 @@ const SCRIPTS: [(&str, &str); 17] = scripts![
     "migration-triggers.sql",
     "migration-backfill.sql",
     "migration-sequences.sql",
+    "migration-behavior.sql",
     "migration-replication.sql",
     "migration-servers.sql",
     "migration-conflicts.sql",
@@ -84,6 +87,7 @@ pub(super) fn files(plan: &Plan, design: &Design, shards: usize) -> Vec<ExportFi
         [Description { table, owner: None, source }].into_iter().chain(lookups)
     });
     statements.extend(descriptions.zip(1..).map(|(description, id)| description.insert(id)));
+    statements.extend(inventory::statements(plan));
     let purpose = "Describes the tables. migration-common.sql explains the columns.";
     let mut files = Vec::from(SCRIPTS.map(|(name, text)| file(name, text)));
     files.push(psql_file("migration-plan.sql", purpose, &statements));

@@ -15,12 +15,24 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     export `LEAVE_BEHIND` with the schemas and tables that are to stay, as in \
     `audit public.spatial_ref_sys pg_largeobject`. These remain writable on the source, and must \
     have no foreign key to or from a table that moves. Each handover repeats the check.\n\n\
-    The export declares a column as text if the advisor does not know its type, such as `citext` \
-    or `geometry`. The checksums would agree, but queries and constraints would behave \
-    differently, so the step refuses such a type. Restore it in `coordinator.sql`, in each \
-    `shard-N.sql` and, for a shard key or a lookup table, in the `key_types` of \
-    `migration-plan.sql`. Then name the type in `REVIEWED_TYPES`, as in `citext geometry`. To \
-    accept text instead, only name it.\n\n\
+    The checksums compare only rows, so the step also searches the source's catalog for whatever \
+    changes behavior and is not in the export: row-level security, policies, triggers, rules, \
+    functions, extensions, views, constraints, defaults, collations, sequences, publications and \
+    the database's settings. It prints a name for each, such as `trigger.orders.audit`, and refuses \
+    to start until `REVIEWED` lists that name or its beginning, as in `trigger.orders function`. \
+    The search is not repeated, so create no such object from now on. Review them as follows:\n\n\
+    - **If the dump was old or partial,** export again from a new one. A share link also lacks \
+    some constraints and the options of sequences.\n\
+    - **To keep an object,** add it to the export before you create the target. Extensions and \
+    sequences belong in `types.sql`; functions, triggers and policies in `coordinator.sql`; and \
+    constraints in each `shard-N.sql`. An unsharded table is a foreign table, which can have no \
+    policies on the coordinator.\n\
+    - **A lost constraint can block the way back.** The target then accepts a row that the source \
+    refuses, such as a booking that overlaps another. To rule that out, drop the constraint on the \
+    source too.\n\
+    - **An unknown type,** such as `citext` or `geometry`, is declared as text, and named as in \
+    `type.citext`. To keep it, restore it in `coordinator.sql`, in each `shard-N.sql` and, for a \
+    shard key or a lookup table, in the `key_types` of `migration-plan.sql`.\n\n\
     From now until the clean-up, the source differs in these ways:\n\n\
     - TRUNCATE and changes to tables and types are refused, because replication would not carry \
     them. For a change that adds no table or partition and leaves the columns alone, first run \

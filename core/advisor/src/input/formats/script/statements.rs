@@ -18,6 +18,7 @@ use crate::input::recorder::Event;
 use crate::input::rows::RowSets;
 use crate::input::scanner::{Class, Syntax, scan};
 use crate::input::statement::{Statement, classify, has_unbalanced_brackets, is_application_query};
+use crate::input::unexported::{Change, DEFINITION_HEAD_TOKENS};
 use crate::input::{Result, count, truncated};
 use alloc::format;
 
@@ -25,9 +26,6 @@ use alloc::format;
 const ROUTINES: [&str; 5] = ["function", "procedure", "trigger", "rule", "event"];
 /// The kinds of definition that make up the schema.
 const OBJECTS: [&str; 6] = ["table", "index", "view", "type", "domain", "sequence"];
-/// The number of tokens in which a definition must name its kind. MySQL can put long clauses, such
-/// as DEFINER, before it.
-const DEFINITION_HEAD_TOKENS: usize = 16;
 /// A file is refused if more than one in this many statements is not SQL.
 const STATEMENTS_PER_UNKNOWN: u64 = 4;
 /// A file with fewer statements or rows is taken to be written by hand.
@@ -164,6 +162,7 @@ impl Statements {
 
     /// Keeps a CREATE, ALTER or DROP that affects the schema, and skips any other.
     fn read_definition(&mut self, sql: &str, line: usize, contents: &mut Contents) -> Result<()> {
+        contents.unexported.extend(Change::parse(sql, self.syntax));
         let tokens = || self.syntax.scan(sql);
         let mut head = tokens().take(DEFINITION_HEAD_TOKENS);
         let Some(object) = head.find(|token| token.is_any(&ROUTINES) || token.is_any(&OBJECTS))

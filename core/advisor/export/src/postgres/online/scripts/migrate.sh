@@ -13,7 +13,7 @@ cd "$(dirname "$0")"
 read -r -d '' -a shards <<< "$SHARDS" || true
 export SOURCE TARGET SHARDS="${shards[*]}" SHARD_PASSWORD="${SHARD_PASSWORD:-}"
 read -r -d '' -a lost <<< "${LOST:-}" || true
-export LOST="${lost[*]:-}" LEAVE_BEHIND="${LEAVE_BEHIND:-}" REVIEWED_TYPES="${REVIEWED_TYPES:-}"
+export LOST="${lost[*]:-}" LEAVE_BEHIND="${LEAVE_BEHIND:-}" REVIEWED="${REVIEWED:-}"
 export PGCLIENTENCODING=UTF8 PGAPPNAME=shardlab_migration
 export PGCONNECT_TIMEOUT="${PGCONNECT_TIMEOUT:-10}"
 export PAUSE_LIMIT_MS="${PAUSE_LIMIT_MS:-1500}" BATCH_PAGES="${BATCH_PAGES:-50}"
@@ -109,14 +109,14 @@ install() {
             fail "a server holds another migration, or one that has been cleaned up"
         return
     fi
-    for part in common plan coverage checks fence triggers backfill sequences replication servers \
-        conflicts control switch compare force clean-up; do
+    for part in common plan coverage checks fence triggers backfill sequences behavior replication \
+        servers conflicts control switch compare force clean-up; do
         files+=(-f "migration-$part.sql")
     done
     exclusive_session "$1" --single-transaction "${files[@]}" \
         -c "CALL shardlab.check_server(${#shards[@]})" -f - -c "CALL shardlab.record('$plan')" \
         <<< "\\getenv leave_behind LEAVE_BEHIND
-            \\getenv reviewed_types REVIEWED_TYPES
+            \\getenv reviewed REVIEWED
             $2"
 }
 
@@ -151,7 +151,7 @@ EOF_SQL
 }
 
 step_backfill() {
-    install "$SOURCE" "CALL shardlab.check_source(:'leave_behind', :'reviewed_types')"
+    install "$SOURCE" "CALL shardlab.check_source(:'leave_behind', :'reviewed')"
     exclusive_session "$SOURCE" -v pages="$BATCH_PAGES" -v delay="$BATCH_DELAY_MS" -f - <<'EOF_SQL'
 SET shardlab.batch_pages = :'pages'; SET shardlab.batch_delay_ms = :'delay';
 CALL shardlab.prepare_source();

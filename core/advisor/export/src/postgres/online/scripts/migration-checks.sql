@@ -90,21 +90,6 @@ CREATE FUNCTION shardlab.column_problems(t shardlab.tables) RETURNS SETOF text L
     WHERE problem IS NOT NULL
 $$;
 
--- The columns that would become text on the target. A `citext` column, for example, would keep its
--- checksum, but would no longer ignore case.
-CREATE FUNCTION shardlab.type_problems(reviewed text) RETURNS SETOF text LANGUAGE sql AS $$
-    SELECT format('%s would change from %I to text, so see REVIEWED_TYPES in runbook.md',
-        string_agg(format('%I.%I', t.name, attname), ', ' ORDER BY t.id, attnum), typname)
-    FROM shardlab.tables t
-    JOIN pg_attribute ON attrelid = to_regclass(shardlab.qualified(t))
-        AND attname = ANY (t.text_columns)
-    JOIN pg_type element ON atttypid IN (element.oid, element.typarray)
-        AND element.oid NOT IN (SELECT typarray FROM pg_type)
-    WHERE t.owner IS NULL AND typname NOT IN ('text', 'varchar') AND typname NOT IN
-        (SELECT name[cardinality(name)] FROM shardlab.parse_names(reviewed))
-    GROUP BY typname
-$$;
-
 -- The reasons why a table or one of its partitions cannot be replicated in both directions.
 CREATE FUNCTION shardlab.leaf_problems(t shardlab.tables) RETURNS SETOF text LANGUAGE sql AS $$
     SELECT format('table %s %s', relation, problem)
@@ -159,7 +144,7 @@ BEGIN
 END $$;
 
 -- Each target server needs a slot and a sender for its changes, and two more while it copies.
-CREATE PROCEDURE shardlab.check_source(leave_behind text, reviewed_types text)
+CREATE PROCEDURE shardlab.check_source(leave_behind text, reviewed text)
 LANGUAGE plpgsql AS $$
 DECLARE
     streams integer := shardlab.shard_count() + 1;
@@ -172,7 +157,7 @@ DECLARE
         shardlab.setting_problem('max_worker_processes', streams + 1)]
         || ARRAY(SELECT shardlab.table_problems(t) FROM shardlab.tables t)
         || ARRAY(SELECT shardlab.coverage_problems(leave_behind))
-        || ARRAY(SELECT shardlab.type_problems(reviewed_types))
+        || shardlab.report_unreviewed(leave_behind, reviewed)
         || ARRAY(SELECT format('publication %I would include the helper tables', pubname)
             FROM pg_publication WHERE puballtables);
 BEGIN

@@ -35,6 +35,18 @@ CREATE TABLE shardlab.tables (
     text_columns text[]
 );
 
+-- The objects that the export carries, by the paths that migration-behavior.sql defines.
+CREATE TABLE shardlab.exported_objects (path text[] NOT NULL);
+
+-- The sequences of the export. One that fills several columns has a row for each.
+CREATE TABLE shardlab.exported_sequences (
+    name text NOT NULL,
+    increment bigint NOT NULL,
+    is_cyclic boolean NOT NULL,
+    -- The names of the table and the column; NULL if the sequence fills none.
+    filled_column text[]
+);
+
 -- The parts of the migration that this server has completed.
 CREATE TABLE shardlab.steps (name text PRIMARY KEY);
 

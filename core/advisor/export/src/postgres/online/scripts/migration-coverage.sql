@@ -14,6 +14,8 @@ SELECT coalesce(pg_partition_root(oid), oid::regclass) AS relation FROM pg_class
 WHERE relkind = 'r' AND relpersistence <> 't'
     AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema', 'shardlab')
     AND oid NOT IN (SELECT shardlab.leaves(t) FROM shardlab.tables t)
+    -- The export's triggers use this table, which is always empty.
+    AND relname <> 'shardlab_deferred_checks'
 UNION
 SELECT 'pg_largeobject'::regclass WHERE EXISTS (SELECT FROM pg_largeobject_metadata);
 

@@ -69,7 +69,8 @@ CREATE FUNCTION shardlab.untraceable_sequences() RETURNS text LANGUAGE sql
 RETURN (SELECT string_agg(DISTINCT sequence::text, ', ') FROM shardlab.sequences
     WHERE sequence NOT IN (SELECT sequence FROM shardlab.serial_columns WHERE is_number));
 
--- Never moves a sequence backwards. One that is out of range fails, before the switch commits.
+-- Never moves a sequence backwards, except for a cyclic one, which may have wrapped around. One
+-- that is out of range fails, before the switch commits.
 CREATE PROCEDURE shardlab.advance_sequences(positions jsonb) LANGUAGE plpgsql AS $$
 DECLARE
     pair record;
@@ -79,7 +80,9 @@ BEGIN
         FROM jsonb_to_recordset(positions) AS other (label text, value numeric, gap numeric)
         JOIN shardlab.sequences s USING (label)
     LOOP
-        IF (pair.value - shardlab.last_value(pair.sequence)) * pair.step >= 0 THEN
+        IF (pair.value - shardlab.last_value(pair.sequence)) * pair.step >= 0
+            OR (SELECT seqcycle FROM pg_sequence WHERE seqrelid = pair.sequence)
+        THEN
             PERFORM setval(pair.sequence, (pair.value + pair.gap * pair.step)::bigint);
         END IF;
     END LOOP;
