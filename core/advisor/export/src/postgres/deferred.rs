@@ -34,8 +34,8 @@ const IS_PENDING: &str = "shardlab.is_check_pending";
 /// Creates a trigger function. `settings` are further SET clauses.
 fn function(suffix: &str, settings: &str, body: &str) -> String {
     format!(
-        "CREATE FUNCTION {INTERNAL_SCHEMA}.{CHECKS}_{suffix}() RETURNS trigger LANGUAGE plpgsql\n    \
-         SET search_path = pg_catalog, pg_temp{settings} AS {}",
+        "CREATE FUNCTION {INTERNAL_SCHEMA}.{CHECKS}_{suffix}() RETURNS trigger\n    \
+         LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp{settings} AS {}",
         dollar_quoted(body)
     )
 }

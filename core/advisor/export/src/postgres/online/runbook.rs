@@ -18,8 +18,8 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     The checksums compare only rows, so the step also searches the source's catalog for whatever \
     changes behavior and is not in the export: row-level security, policies, triggers, rules, \
     functions, extensions, views, constraints, defaults, collations, sequences, publications and \
-    the database's settings. It prints a name for each, such as `trigger.orders.audit`, and refuses \
-    to start until `REVIEWED` lists that name or its beginning, as in `trigger.orders function`. \
+    the database's settings. It prints a name for each, such as `trigger.orders.audit`, and \
+    refuses until `REVIEWED` lists that name or its beginning, as in `trigger.orders function`. \
     The search is not repeated, so create no such object from now on. Review them as follows:\n\n\
     - **If the dump was old or partial,** export again from a new one. A share link also lacks \
     some constraints and the options of sequences.\n\

@@ -53,7 +53,8 @@ UNION ALL SELECT polrelid, 'policy', polname FROM pg_policy
 UNION ALL SELECT oid, 'row_security', NULL FROM pg_class WHERE relrowsecurity;
 
 CREATE VIEW shardlab.table_constraints (relation, kind, name) AS
-SELECT conrelid, CASE contype WHEN 'c' THEN 'check' WHEN 'f' THEN 'foreign_key' ELSE 'exclusion' END,
+SELECT conrelid,
+    CASE contype WHEN 'c' THEN 'check' WHEN 'f' THEN 'foreign_key' ELSE 'exclusion' END,
     CASE contype WHEN 'x' THEN conname END
 FROM pg_constraint WHERE contype IN ('c', 'f', 'x') AND coninhcount = 0 AND conparentid = 0
 UNION ALL
