@@ -87,7 +87,8 @@ fn works_with_scram_passwords() {
 #[ignore = "full tier: needs PostgreSQL"]
 fn the_reports_commands_isolate_a_tenant() {
     const SCHEMA: &str = "create table currencies (code text primary key);
-        create table invoices (tenant_id bigint, id bigint, currency text references currencies,
+        create table invoices (tenant_id bigint, id bigint,
+            currency text references currencies deferrable initially deferred,
             primary key (tenant_id, id));
         create table invoice_lines (tenant_id bigint not null, invoice_id bigint not null,
             foreign key (tenant_id, invoice_id) references invoices);";
