@@ -22,6 +22,9 @@
 //! 4. `compare` computes checksums in snapshots of the same state. See `migration-compare.sql`.
 //! 5. `switch` hands the writes to the target, and `go-back` returns them to the source. See
 //!    `migration-switch.sql`, and `migration-force.sql` for the case that a server is lost.
+//!    `migration-missing-keys.sql` holds the switch back until the application is ready for it. If
+//!    the source refuses a row of the target, `migration-conflicts.sql` finds the reason, and the
+//!    step `repair` in `migration-repair.sql` reopens the way back.
 //! 6. `clean-up` ends replication and removes the helpers. See `migration-clean-up.sql`.
 //!
 //! Invariant: at most one side accepts writes, and a side opens only once it has every write that
@@ -47,7 +50,7 @@ macro_rules! scripts {
     ($($name:literal),* $(,)?) => { [$(($name, include_str!(concat!("scripts/", $name)))),*] };
 }
 
-const SCRIPTS: [(&str, &str); 17] = scripts![
+const SCRIPTS: [(&str, &str); 19] = scripts![
     "migrate.sh",
     "migration-common.sql",
     "migration-coverage.sql",
@@ -58,10 +61,12 @@ const SCRIPTS: [(&str, &str); 17] = scripts![
     "migration-sequences.sql",
     "migration-replication.sql",
     "migration-servers.sql",
+    "migration-missing-keys.sql",
     "migration-conflicts.sql",
     "migration-control.sql",
     "migration-switch.sql",
     "migration-compare.sql",
+    "migration-repair.sql",
     "migration-force.sql",
     "migration-clean-up.sql",
     "migration-status.sql",

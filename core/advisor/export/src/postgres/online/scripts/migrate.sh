@@ -17,7 +17,7 @@ export LOST="${lost[*]:-}" LEAVE_BEHIND="${LEAVE_BEHIND:-}" REVIEWED_TYPES="${RE
 export PGCLIENTENCODING=UTF8 PGAPPNAME=shardlab_migration
 export PGCONNECT_TIMEOUT="${PGCONNECT_TIMEOUT:-10}"
 export PAUSE_LIMIT_MS="${PAUSE_LIMIT_MS:-1500}" BATCH_PAGES="${BATCH_PAGES:-50}"
-export BATCH_DELAY_MS="${BATCH_DELAY_MS:-10}"
+export BATCH_DELAY_MS="${BATCH_DELAY_MS:-10}" KEYS_QUIET_SECONDS="${KEYS_QUIET_SECONDS:-600}"
 
 # Checksums are computed from text, so every server must print a value in the same way.
 # migration-common.sql explains the search path.
@@ -45,6 +45,8 @@ HIDE_STATEMENTS="SET log_statement = none; SET log_min_error_statement = panic;
     SET pg_stat_statements.track_utility = off"
 
 fail() { echo "migrate.sh: $1" >&2; exit 1; }
+
+[[ $KEYS_QUIET_SECONDS =~ ^[0-9]+$ ]] || fail "KEYS_QUIET_SECONDS must be a whole number"
 
 # A URI appears in the list of processes, in the servers' logs and in their subscriptions.
 URI_WITH_PASSWORD='://[^/@:]*:[^/@]*@|[?& ]password *='
@@ -110,7 +112,7 @@ install() {
         return
     fi
     for part in common plan coverage checks fence triggers backfill sequences replication servers \
-        conflicts control switch compare force clean-up; do
+        missing-keys conflicts control switch compare repair force clean-up; do
         files+=(-f "migration-$part.sql")
     done
     exclusive_session "$1" --single-transaction "${files[@]}" \
@@ -142,10 +144,11 @@ CREATE EXTENSION IF NOT EXISTS dblink SCHEMA shardlab;
 \getenv settings SESSION_SETTINGS
 \getenv exclusion EXCLUDE_OTHER_RUNS
 \getenv pause_limit PAUSE_LIMIT_MS
+\getenv keys_quiet KEYS_QUIET_SECONDS
 SET shardlab.source = :'source'; SET shardlab.target = :'target'; SET shardlab.shards = :'shards';
 SET shardlab.session_settings = :'settings'; SET shardlab.pause_limit_ms = :'pause_limit';
 SET shardlab.lost = :'lost'; SET shardlab.leave_behind = :'leave_behind';
-SET shardlab.controller = :'controller';
+SET shardlab.controller = :'controller'; SET shardlab.keys_quiet_seconds = :'keys_quiet';
 CALL shardlab.connect(:'exclusion');
 EOF_SQL
 }
@@ -181,7 +184,8 @@ step_create() {
     echo "Creating the tables of the coordinator"
     once "$TARGET" tables "${addresses[@]}" -c "$HIDE_STATEMENTS" \
         -c '\getenv password SHARD_PASSWORD' -f coordinator.sql -f <(echo "$parameters") \
-        -c "CALL shardlab.check_user_mappings()" -c "CALL shardlab.guard_target(is_shard => false)"
+        -c "CALL shardlab.mark_connections(true)" -c "CALL shardlab.check_user_mappings()" \
+        -c "CALL shardlab.guard_target(is_shard => false)"
 }
 
 # Usage: after_load URI SERVER FILE. Replication rests meanwhile, since the two could deadlock.
@@ -267,7 +271,10 @@ case "$*" in
     compare) control compare ;;
     switch) control switch; redirect target; control replicate_back ;;
     go-back | "go-back --accept-data-loss") step_go_back "${2:-}" ;;
+    repair) control repair ;;
     clean-up) step_clean_up ;;
     status) status=0; on_survivors show_status; exit $status ;;
-    *) fail "expected backfill, create, copy, compare, switch, go-back, clean-up or status" ;;
+    *)
+        fail "expected backfill, create, copy, compare, switch, go-back, repair, clean-up or status"
+        ;;
 esac

@@ -68,6 +68,7 @@ BEGIN
         statements := array_to_string(ARRAY(SELECT shardlab.removal_statements(t)), '; ');
         CALL shardlab.run_once('clean up ' || t.id, statements);
     END LOOP;
+    CALL shardlab.mark_connections(false);
     IF to_regclass('shardlab.closed') IS NULL THEN
         CALL shardlab.run_yielding('DROP EVENT TRIGGER shardlab_refuse_drop;
             DROP SCHEMA shardlab CASCADE');

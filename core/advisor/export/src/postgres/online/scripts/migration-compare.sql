@@ -8,10 +8,14 @@
 -- the rows, and those of the shards add up to that of the source. The place of a row needs no
 -- check, because a shard's partition constraint refuses the rows of other shards.
 
+-- An expression for the sum of the hashes of the rows `c`.
+CREATE FUNCTION shardlab.hash_sum(t shardlab.tables) RETURNS text LANGUAGE sql
+RETURN format('coalesce(sum(hashtextextended(ROW(%s)::text COLLATE "C", 0)), 0)',
+    shardlab.list('c.%I', ', ', t.columns));
+
 -- On the source, the expected entries of a lookup table are computed from its owner.
 CREATE FUNCTION shardlab.checksum_query(t shardlab.tables, server text) RETURNS text LANGUAGE sql
-RETURN format('SELECT count(*), coalesce(sum(hashtextextended(ROW(%s)::text COLLATE "C", 0)), 0)
-    FROM %s', shardlab.list('c.%I', ', ', t.columns),
+RETURN format('SELECT count(*), %s FROM %s', shardlab.hash_sum(t),
     CASE WHEN server = 'source' AND t.owner IS NOT NULL
         THEN format('public.%I c WHERE %s', t.owner, shardlab.is_complete(t, 'c.'))
         ELSE shardlab.qualified(t) || ' c' END);
@@ -51,6 +55,16 @@ CREATE FUNCTION shardlab.difference(t shardlab.tables) RETURNS text LANGUAGE sql
         AND (source.row_count, source.hash_sum) <> (copy.row_count, copy.hash_sum)
 $$;
 
+-- Begins a transaction on every server, such that all of them see the same writes.
+CREATE PROCEDURE shardlab.take_snapshots(writable text) LANGUAGE plpgsql AS $$
+BEGIN
+    CALL shardlab.pause_writes(writable);
+    PERFORM shardlab.ask(name, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1')
+    FROM shardlab.servers;
+    -- This fails if the pause has timed out, in which case the snapshots may not match.
+    CALL shardlab.end_pause(writable, 'COMMIT');
+END $$;
+
 CREATE PROCEDURE shardlab.compare() LANGUAGE plpgsql AS $$
 DECLARE
     writable text := CASE WHEN shardlab.is_open('source') THEN 'source' ELSE 'target' END;
@@ -61,15 +75,12 @@ BEGIN
         CALL shardlab.replicate_back();
     END IF;
     PERFORM shardlab.ask('coordinator', 'DELETE FROM shardlab.steps WHERE name = ''compare''');
-    CALL shardlab.pause_writes(writable);
-    PERFORM shardlab.ask(name, 'BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1')
-    FROM shardlab.servers;
-    -- This fails if the pause has timed out, in which case the snapshots may not match.
-    CALL shardlab.end_pause(writable, 'COMMIT');
+    CALL shardlab.take_snapshots(writable);
     RAISE INFO 'Writes continue; computing the checksums';
     SELECT string_agg(shardlab.difference(t), ', ') INTO differences FROM shardlab.tables t;
     IF differences IS NOT NULL THEN
-        CALL shardlab.fail('the checksums differ: ' || differences);
+        CALL shardlab.fail(concat('the checksums differ: ', differences, CASE writable
+            WHEN 'target' THEN '; if the source is wrong, run `migrate.sh repair`' END));
     END IF;
     PERFORM shardlab.ask('source', 'CALL shardlab.check_keys()') WHERE writable = 'source';
     PERFORM shardlab.ask(name, 'DELETE FROM shardlab.unverified_writes') FROM shardlab.servers;

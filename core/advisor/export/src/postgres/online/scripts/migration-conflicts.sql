@@ -10,6 +10,9 @@
 --
 -- For example, if two shards insert a post with the ID 60, `status` and `go-back` name the
 -- constraint `posts_pkey`, the key `(id)=(60)` and the shard whose row has to wait.
+--
+-- During a repair, the trigger tries every row, and skips those that fail, so that the stream moves
+-- on. See migration-repair.sql.
 
 CREATE TABLE shardlab.refused_rows (
     stream text PRIMARY KEY,
@@ -25,13 +28,25 @@ SELECT stream, refused_at, description
 FROM shardlab.refused_rows JOIN shardlab.subscriptions ON name = stream
 JOIN pg_replication_origin_status ON external_id = origin AND remote_lsn = applied_lsn;
 
-CREATE FUNCTION shardlab.is_first_transaction_of_worker() RETURNS boolean LANGUAGE plpgsql AS $$
+-- Refused rows are skipped for as long as some session holds this advisory lock. Unlike a flag in a
+-- table, the lock does not outlast a step that is interrupted.
+CREATE FUNCTION shardlab.skipping_lock() RETURNS bigint LANGUAGE sql IMMUTABLE
+RETURN hashtextextended('shardlab skips refused rows', 0);
+
+CREATE PROCEDURE shardlab.skip_refused_rows() LANGUAGE sql AS $$
+    SELECT pg_advisory_lock(shardlab.skipping_lock())
+$$;
+
+CREATE FUNCTION shardlab.is_skipping() RETURNS boolean LANGUAGE sql
+RETURN NOT pg_try_advisory_xact_lock_shared(shardlab.skipping_lock());
+
+CREATE FUNCTION shardlab.needs_trial() RETURNS boolean LANGUAGE plpgsql AS $$
 BEGIN
     IF current_setting('shardlab.first_transaction', true) IS NULL THEN
         PERFORM set_config('shardlab.first_transaction', pg_current_xact_id()::text, false);
     END IF;
-    RETURN current_setting('shardlab.first_transaction') = pg_current_xact_id()::text
-        AND shardlab.is_subscription_worker();
+    RETURN (current_setting('shardlab.first_transaction') = pg_current_xact_id()::text
+        OR shardlab.is_skipping()) AND shardlab.is_subscription_worker();
 END $$;
 
 CREATE PROCEDURE shardlab.record_refusal(source_uri text, description text) LANGUAGE sql AS $$
@@ -42,6 +57,11 @@ CREATE PROCEDURE shardlab.record_refusal(source_uri text, description text) LANG
         subname, coalesce(pg_replication_origin_session_progress(false), '0/0')::text, description)
     FROM pg_stat_subscription WHERE pid = pg_backend_pid()
 $$;
+
+-- The columns whose values a replicated row brings along.
+CREATE FUNCTION shardlab.written_columns(t shardlab.tables) RETURNS text[] LANGUAGE sql
+RETURN ARRAY(SELECT name FROM unnest(shardlab.entry_columns(t)) AS name
+    WHERE name <> ALL (t.generated_columns));
 
 -- The body of the trigger. An UPDATE is tried as a DELETE and an INSERT, which meet the same
 -- constraints, and also work for a column that is GENERATED ALWAYS AS IDENTITY.
@@ -54,6 +74,10 @@ CREATE FUNCTION shardlab.trial(t shardlab.tables, source_uri text) RETURNS text 
             INSERT INTO %1$s (%3$s) OVERRIDING SYSTEM VALUE VALUES (%4$s);
             RAISE 'the trial has succeeded';
         EXCEPTION WHEN integrity_constraint_violation THEN
+            IF shardlab.is_skipping() THEN
+                INSERT INTO shardlab.unverified_writes VALUES (%8$L);
+                RETURN NULL;
+            END IF;
             GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL;
             CALL shardlab.record_refusal(%5$L,
                 concat(%6$L, ROW(%7$s), ' is refused: ', SQLERRM, '. ', detail));
@@ -63,9 +87,8 @@ CREATE FUNCTION shardlab.trial(t shardlab.tables, source_uri text) RETURNS text 
         shardlab.qualified(t), shardlab.is_same_row(t, 'OLD.'),
         shardlab.list('%I', ', ', written), shardlab.list('NEW.%I', ', ', written), source_uri,
         format('the row of %I with (%s)=', t.name, shardlab.list('%I', ', ', shown)),
-        shardlab.list('NEW.%I', ', ', shown))
-    FROM (SELECT
-        ARRAY(SELECT unnest(t.columns) EXCEPT SELECT unnest(t.generated_columns)) AS written,
+        shardlab.list('NEW.%I', ', ', shown), format('a refused row of %I was skipped', t.name))
+    FROM (SELECT shardlab.written_columns(t) AS written,
         coalesce(nullif(t.shard_key, '{}'), shardlab.row_identity(t)) AS shown) columns
 $$;
 
@@ -74,7 +97,7 @@ DECLARE
     t shardlab.tables := (SELECT tables FROM shardlab.tables WHERE id = table_id);
 BEGIN
     CALL shardlab.create_trigger('trial_' || t.id, shardlab.before_write(t)
-        || ' WHEN (pg_trigger_depth() = 0 AND shardlab.is_first_transaction_of_worker())',
+        || ' WHEN (pg_trigger_depth() = 0 AND shardlab.needs_trial())',
         shardlab.trial(t, source_uri));
     EXECUTE format('ALTER TABLE %s ENABLE REPLICA TRIGGER %I',
         shardlab.qualified(t), 'zz_shardlab_trial_' || t.id);

@@ -146,6 +146,18 @@ BEGIN
     RETURN conflict;
 END $$;
 
+-- The advice for a row that the source refuses. A repair needs all servers, since it takes the
+-- target's rows for the truth.
+CREATE FUNCTION shardlab.remedy() RETURNS text LANGUAGE sql
+RETURN CASE WHEN current_setting('shardlab.lost') = ''
+    THEN 'nothing is lost; through the coordinator, change or delete rows until none violates that '
+        'constraint, and then run `migrate.sh repair`'
+    ELSE 'if the source has the other row with that key, save that row and delete it there, under '
+        '`SET shardlab.allow_writes = on; SET session_replication_role = replica`; otherwise, run '
+        '`CALL shardlab.skip_refused_rows()` there and keep that session open, which leaves the '
+        'refused row only on its shard; then run this step again'
+END;
+
 -- Waits until all that has committed so far has been applied.
 --
 -- If a value moves between shards, the source may get the new row before the old one is deleted. A
@@ -168,9 +180,7 @@ BEGIN
         END IF;
     END LOOP;
     IF is_stopped THEN
-        CALL shardlab.fail('the source refuses a row of the target, and nothing is lost; for a '
-            'duplicate, use the coordinator to change or delete the OTHER row with that key, which '
-            'the source already has, and run this step again; runbook.md covers the other cases');
+        CALL shardlab.fail('the source refuses a row of the target; ' || shardlab.remedy());
     END IF;
 END $$;
 

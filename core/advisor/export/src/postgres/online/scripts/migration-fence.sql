@@ -27,7 +27,7 @@ BEGIN
     LOCK TABLE shardlab.gate IN ROW SHARE MODE;
     IF to_regclass('shardlab.closed') IS NOT NULL THEN
         IF current_setting('shardlab.allow_writes', true) = 'on' THEN
-            INSERT INTO shardlab.unverified_writes VALUES ('rows were repaired by hand');
+            INSERT INTO shardlab.unverified_writes VALUES ('rows were repaired behind the fence');
         -- The initial copy of a subscription fires statement triggers too.
         ELSIF NOT shardlab.is_subscription_worker() THEN
             RAISE read_only_sql_transaction
@@ -39,10 +39,13 @@ BEGIN
     THEN
         INSERT INTO shardlab.unverified_writes
         VALUES (format('%I was written under session_replication_role = replica', TG_TABLE_NAME));
-    -- Only the coordinator's copy of a reference table goes back to the source.
-    ELSIF TG_ARGV[0] = 'copy' AND current_setting('application_name') !~ '^postgres_fdw' THEN
+    -- Only the coordinator's copy of a reference table goes back to the source. The setting comes
+    -- from mark_connections in migration-servers.sql.
+    ELSIF TG_ARGV[0] = 'copy'
+        AND current_setting('shardlab.is_from_coordinator', true) IS DISTINCT FROM 'on'
+    THEN
         INSERT INTO shardlab.unverified_writes
-        VALUES (format('this shard''s copy of %I was written directly', TG_TABLE_NAME));
+        VALUES (format('a shard''s copy of %I was written directly', TG_TABLE_NAME));
     END IF;
     -- Replicating one shard's TRUNCATE to the source would also remove the other shards' rows.
     IF TG_OP = 'TRUNCATE' THEN
@@ -116,6 +119,15 @@ CREATE FUNCTION shardlab.freeze_schema_statement() RETURNS text LANGUAGE sql IMM
         ALTER EVENT TRIGGER shardlab_refuse_ddl ENABLE ALWAYS$sql$
 $$;
 
+-- The statements that fence the coordinator's foreign tables for the shards' copies of a reference
+-- table. Only the trigger that repeats a write in all copies may use them unnoticed.
+CREATE FUNCTION shardlab.foreign_copy_statements(t shardlab.tables) RETURNS text LANGUAGE sql AS $$
+    SELECT string_agg(format('CREATE TRIGGER shardlab_fence BEFORE INSERT OR UPDATE OR DELETE
+        ON %I.%I WHEN (pg_trigger_depth() = 0) EXECUTE FUNCTION shardlab.pass_gate(''copy'')',
+        'shard_' || shard, t.name), '; ')
+    FROM generate_series(0, shardlab.shard_count() - 1) AS shard
+$$;
+
 -- Fences the new tables of the coordinator or a shard, which stay closed until the switch.
 CREATE PROCEDURE shardlab.guard_target(is_shard boolean) LANGUAGE plpgsql AS $$
 DECLARE
@@ -123,6 +135,9 @@ DECLARE
 BEGIN
     FOR t IN SELECT * FROM shardlab.tables LOOP
         EXECUTE coalesce(shardlab.fence_statements(t, is_shard AND t.placement = 'reference'), '');
+        IF t.placement = 'reference' AND NOT is_shard THEN
+            EXECUTE shardlab.foreign_copy_statements(t);
+        END IF;
     END LOOP;
     CALL shardlab.close_gate();
     EXECUTE shardlab.freeze_schema_statement();

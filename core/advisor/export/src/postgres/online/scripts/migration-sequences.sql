@@ -79,7 +79,8 @@ BEGIN
         FROM jsonb_to_recordset(positions) AS other (label text, value numeric, gap numeric)
         JOIN shardlab.sequences s USING (label)
     LOOP
-        IF (pair.value - shardlab.last_value(pair.sequence)) * pair.step >= 0 THEN
+        -- An earlier call may have put the sequence ahead, but by less than the whole gap.
+        IF (pair.value - shardlab.last_value(pair.sequence)) / pair.step + pair.gap >= 0 THEN
             PERFORM setval(pair.sequence, (pair.value + pair.gap * pair.step)::bigint);
         END IF;
     END LOOP;

@@ -54,7 +54,14 @@ RETURN format('%s cannot connect to %s (%s); check the URI, pg_hba.conf, and the
 CREATE PROCEDURE shardlab.open_connection(connection text, server text) LANGUAGE plpgsql AS $$
 DECLARE
     reason text;
+    open_connections text[];
 BEGIN
+    -- A step may pause writes more than once.
+    EXECUTE format('SELECT %s()', shardlab.dblink_function('dblink_get_connections'))
+        INTO open_connections;
+    IF connection = ANY (open_connections) THEN
+        RETURN;
+    END IF;
     EXECUTE format('SELECT %s($1, $2)', shardlab.dblink_function('dblink_connect'))
         USING connection, (SELECT uri FROM shardlab.servers WHERE name = server);
     PERFORM shardlab.ask(connection, '%s; SET application_name = shardlab_migration',
@@ -174,6 +181,29 @@ BEGIN
             ('host', 'port', 'dbname', 'user', 'application_name', 'client_encoding');
         EXECUTE format('ALTER SERVER %I OPTIONS (ADD %I %L)',
             server, parameter[1], shardlab.percent_decoded(parameter[2]));
+    END LOOP;
+END $$;
+
+-- Adds or removes the option by which a shard recognizes the coordinator's connections. Their
+-- application_name would not do, because any session of the coordinator can change it.
+CREATE PROCEDURE shardlab.mark_connections(is_marked boolean) LANGUAGE plpgsql AS $$
+DECLARE
+    mark text := ' -c shardlab.is_from_coordinator=on';
+    server text;
+    old_options text;
+    new_options text;
+BEGIN
+    FOR server, old_options IN
+        SELECT srvname, (SELECT option_value FROM pg_options_to_table(srvoptions)
+            WHERE option_name = 'options')
+        FROM pg_foreign_server WHERE srvname ~ '^shard_\d+$'
+    LOOP
+        new_options := concat(replace(old_options, mark, ''), CASE WHEN is_marked THEN mark END);
+        CONTINUE WHEN new_options = coalesce(old_options, '');
+        EXECUTE format('ALTER SERVER %I OPTIONS (%s)', server, CASE
+            WHEN new_options = '' THEN 'DROP options'
+            WHEN old_options IS NULL THEN format('ADD options %L', new_options)
+            ELSE format('SET options %L', new_options) END);
     END LOOP;
 END $$;
 

@@ -163,6 +163,7 @@ BEGIN
     CALL shardlab.pause_writes(writable);
     CALL shardlab.prepare_successor(writable, is_paused => true);
     IF writable = 'source' THEN
+        CALL shardlab.require_keys();
         CALL shardlab.skip_forwarded_changes();
     ELSE
         -- The source has applied the last changes asynchronously. A commit there flushes them.
@@ -182,6 +183,7 @@ BEGIN
             CALL shardlab.fail('the migration has gone back; a new one needs an empty target');
         END IF;
         CALL shardlab.require('coordinator', 'compare', 'compare');
+        CALL shardlab.require_keys();
         PERFORM shardlab.ask('coordinator', 'CALL shardlab.check_user_mappings()');
         RAISE INFO 'Preparing the way back';
         -- The source runs the way back itself if the coordinator is lost.

@@ -80,24 +80,33 @@ BEGIN
             shardlab.column_type(shardlab.qualified(parent)::regclass, parent.shard_key[n]),
             shardlab.key_comment());
     END LOOP;
+    EXECUTE format('CREATE SEQUENCE %s MINVALUE 0', shardlab.missing_key_clock(t));
     CALL shardlab.create_trigger('copy_key_' || t.id, shardlab.before_write(t), format(
-        'IF TG_OP = ''INSERT'' OR num_nulls(%1$s) > 0 OR %2$s THEN
-            PERFORM %3$s FOR KEY SHARE;
-            IF FOUND THEN SELECT %4$s INTO %1$s %3$s; END IF;
-        END IF;',
-        new_key, shardlab.has_changed(t.child_columns || t.shard_key), parent_rows, parent_key));
+        'DECLARE
+            missing_columns integer := num_nulls(%1$s);
+        BEGIN
+            IF TG_OP = ''INSERT'' OR missing_columns > 0 OR %2$s THEN
+                PERFORM %3$s FOR KEY SHARE;
+                IF FOUND THEN SELECT %4$s INTO %1$s %3$s; END IF;
+            END IF;
+            IF TG_OP = ''INSERT'' AND num_nulls(%1$s) < missing_columns THEN %5$s; END IF;
+        END;',
+        new_key, shardlab.has_changed(t.child_columns || t.shard_key), parent_rows, parent_key,
+        shardlab.note_missing_key(t)));
     -- Under a deferred foreign key, the parent may be inserted later in the transaction. A row
     -- that still has no parent at the commit passes no row filter, which the switch must know.
     CALL shardlab.create_trigger('late_key_' || t.id,
         format('AFTER INSERT OR UPDATE ON %s INITIALLY DEFERRED FOR EACH ROW
             WHEN (num_nulls(%s) > 0)', shardlab.qualified(t), new_key),
         format('UPDATE %1$s c SET %2$I = NULL WHERE %3$s AND EXISTS (SELECT %4$s AND %5$s);
+            IF FOUND AND TG_OP = ''INSERT'' THEN %9$s; END IF;
             INSERT INTO shardlab.unverified_writes SELECT %6$L FROM %1$s c
             WHERE %3$s AND NOT (%7$s) AND NOT EXISTS (SELECT %8$s);',
             shardlab.qualified(t), t.shard_key[1], shardlab.is_same_row(t, 'NEW.'), parent_rows,
             shardlab.differs_from_parent(t), format('a row of %I had no parent', t.name),
             shardlab.is_complete(t, 'c.'), format('FROM %s p WHERE %s',
-                shardlab.qualified(parent), shardlab.is_parent(t, 'c.'))),
+                shardlab.qualified(parent), shardlab.is_parent(t, 'c.')),
+            shardlab.note_missing_key(t)),
         'CONSTRAINT');
     CALL shardlab.propagate_key(t, parent);
 END $$;
