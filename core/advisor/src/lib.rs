@@ -44,7 +44,7 @@ pub use shardlab_advisor_model as model;
 
 use access::Analysis;
 use alloc::{string::String, vec::Vec};
-use model::{Input, Options, Report, Schema};
+use model::{Export, Input, Options, Report, Schema};
 use search::Ranking;
 use sizing::{Assumptions, Load};
 
@@ -100,5 +100,24 @@ impl Advisor {
     #[must_use]
     pub fn report(&self) -> Report {
         answer::report(self)
+    }
+
+    /// The definitions and the migration for the recommended design, which is the first candidate.
+    #[must_use]
+    pub fn export(&self) -> Export {
+        let design = &self.ranking.candidates[0].design;
+        let share = self.fullest_shard_share();
+        export::export_with_skew(&self.input.schema, design, &self.options, share)
+    }
+
+    /// The largest share that the report gives for one shard of the recommended design. A large
+    /// tenant counts, because the migration copies it to a shared shard before it can be isolated.
+    fn fullest_shard_share(&self) -> Option<f64> {
+        let (best, shards) = (&self.ranking.candidates[0], self.options.shards);
+        let simulated_skew = best.simulated.as_ref().and_then(|run| run.data_skew);
+        let skews = best.estimated.data_skew.into_iter().chain(simulated_skew);
+        let large_tenant = self.ranking.evaluations[0].large_tenant;
+        let tenant_shard_share = large_tenant.map(|tenant| tenant.shard_share(shards));
+        skews.map(|skew| skew / shards as f64).chain(tenant_shard_share).reduce(f64::max)
     }
 }

@@ -47,8 +47,21 @@ use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema,
 /// backfill, and `design` must list its tables in the same order.
 #[must_use]
 pub fn export(schema: &Schema, design: &Design, options: &Options) -> Export {
+    export_with_skew(schema, design, options, /* fullest_shard_share */ None)
+}
+
+/// Like `export`, but bases the runbook's sizes and durations on the share of the data that the
+/// fullest shard is expected to get, not counting reference tables.
+#[must_use]
+pub fn export_with_skew(
+    schema: &Schema,
+    design: &Design,
+    options: &Options,
+    fullest_shard_share: Option<f64>,
+) -> Export {
     let options = &options.clone().or_shards(Options::FALLBACK_SHARDS);
-    let plan = plan::Plan::new(schema, design, options.target);
+    let mut plan = plan::Plan::new(schema, design, options.target);
+    plan.fullest_shard_share = fullest_shard_share;
     let deployment = match options.target {
         Target::Postgres => postgres::deployment(&plan, design, options.shards),
         Target::Citus => citus::deployment(&plan, options.shards),

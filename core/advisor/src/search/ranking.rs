@@ -93,6 +93,13 @@ pub struct LargeTenant {
     pub relief: Relief,
 }
 
+impl LargeTenant {
+    /// The share of the hashed shard that holds the tenant, and its part of the others.
+    pub(crate) fn shard_share(&self, shards: usize) -> f64 {
+        self.table_share + (1.0 - self.table_share) / shards as f64
+    }
+}
+
 /// The effect of isolating a tenant. All numbers are shares of the whole database's `measure`.
 #[derive(Clone, Copy, Debug)]
 pub struct Relief {

@@ -2,7 +2,7 @@
 //!
 //! Each test runs a Bash script from `fixtures/online` in the directory of an export.
 
-use super::cases::{Case, fixture, sharded_by_first_column};
+use super::cases::{Case, HOSTILE, fixture, sharded_by_first_column, with_names};
 use super::postgres::ENTER_ADDRESSES;
 use super::rehearsal::Rehearsal;
 use crate::search::large_tenant::invoicing;
@@ -51,6 +51,55 @@ fn fences_writes_that_bypass_the_coordinator() {
 #[ignore = "full tier: needs PostgreSQL"]
 fn names_a_row_that_the_source_refuses() {
     run(&fixture(""), include_str!("fixtures/online/conflicts.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn the_printed_remedy_reopens_the_way_back() {
+    run(&fixture(""), include_str!("fixtures/online/repair.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn the_printed_remedy_works_without_a_shard() {
+    run(&fixture(""), include_str!("fixtures/online/conflicts-without-shard.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn repairs_rows_under_hostile_names() {
+    // The SQL is read from a quoted here-document, which the shell leaves alone.
+    let sql =
+        |text: &str| format!("sql target \"$(cat <<'END'\n{}\nEND\n)\"", with_names(text, HOSTILE));
+    let duplicate = "INSERT INTO <posts> (<id>, <author>) VALUES (60, 1), (60, 2);
+        UPDATE <posts> SET <id> = 61 WHERE <id> = 60 AND <author> = 2";
+    let lines = ["migrate", &sql(duplicate), "refuses repair step go-back", "step repair"];
+    run(&fixture(HOSTILE), &(lines.join("\n") + "\nstep go-back"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn does_not_switch_while_inserts_lack_their_keys() {
+    run(&fixture(""), include_str!("fixtures/online/missing-keys.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn leaves_the_whole_gap_in_a_sequence() {
+    run(&fixture(""), include_str!("fixtures/online/sequence-gap.sh"));
+}
+
+#[test]
+fn the_estimate_counts_the_pass_for_shard_numbers() {
+    const TYPES: &str = "create type mood as enum ('a', 'b'); create domain code as integer;";
+    let types = [("integer", 0), ("mood", 1000), ("code", 1000), ("money", 1000)];
+    for (key_type, rows) in types {
+        let mut case =
+            sharded_by_first_column(&format!("{TYPES} create table t (k {key_type} primary key);"));
+        case.schema.tables[0].rows = Some(1000);
+        let runbook = case.file(Target::Postgres, "runbook.md");
+        assert!(runbook.contains(&format!("| {rows} rows written")), "{key_type}: {runbook}");
+    }
 }
 
 #[test]

@@ -177,10 +177,28 @@ fn the_shard_that_receives_the_tenant_is_sized_before_the_migration() {
         for part in ["or 11.4 TB today", "3 times as large as the others from the start"] {
             assert!(explanation.contains(part), "{explanation}");
         }
-        let files = export(&advisor.input.schema, best(&advisor), &advisor.options).files;
+        let files = advisor.export().files;
         let runbook = &files.iter().find(|file| file.name == "runbook.md").unwrap().text;
         assert!(runbook.contains("large enough for it from the start"), "{runbook}");
-        let has_estimate = runbook.contains("stores 3.5 TB if the rows spread evenly");
+        let has_estimate = runbook.contains("the fullest stores 11.4 TB");
         assert_eq!(has_estimate, target == Target::Postgres, "{runbook}");
     }
+}
+
+#[test]
+fn the_copy_lasts_as_long_as_the_fullest_shard_needs() {
+    let runbook = |input: Input| {
+        let pins = vec![Pin {
+            table: "invoice_lines".into(),
+            key: Some(vec!["tenant_id".into()]),
+            ..Pin::default()
+        }];
+        let options = Options { target: Target::Postgres, shards: 6, pins, ..Options::default() };
+        let files = Advisor::new(input, options).unwrap().export().files;
+        files.into_iter().find(|file| file.name == "runbook.md").unwrap().text
+    };
+    // At 20 MB/s, storing 3.5 TB takes two days, and storing 11.4 TB takes more than six.
+    let (even, skewed) = (runbook(invoicing(0)), runbook(invoicing(45)));
+    assert!(even.contains("spread evenly") && even.contains("stored | 2.0 days"), "{even}");
+    assert!(!skewed.contains("spread evenly") && skewed.contains("stored | 6.6 days"), "{skewed}");
 }

@@ -45,6 +45,8 @@ use shardlab_advisor_model::{
 /// A schema after all repairs for one design and target, from which the export is rendered.
 pub(crate) struct Plan {
     pub target: Target,
+    /// The fullest shard's share of all but the reference tables, if the advisor knows it.
+    pub fullest_shard_share: Option<f64>,
     /// The statements that create types and sequences, which must run before the tables are
     /// created.
     pub prerequisites: Vec<String>,
@@ -111,7 +113,15 @@ impl Plan {
         let mut names = Names::new(tables.iter().map(|table| &table.name).chain(&view_names));
         let tables = tables.into_iter().zip(design.tables.iter().cloned());
         let tables = tables.map(|(table, design)| PlannedTable::new(table, design)).collect();
-        let mut plan = Self { target, prerequisites, tables, views, source, common_repair: None };
+        let mut plan = Self {
+            target,
+            prerequisites,
+            tables,
+            views,
+            source,
+            common_repair: None,
+            fullest_shard_share: None,
+        };
         plan.derive_not_null(design);
         keys::repair(&mut plan);
         foreign_keys::repair(&mut plan);

@@ -114,7 +114,7 @@ fn server_for(load: &Load, multiple: f64) -> Option<String> {
 
 /// Sizes the hashed shard that holds the tenant, and its part of the others, until the move.
 fn before_the_move(load: &Load, tenant: &LargeTenant, shards: usize) -> String {
-    let share = tenant.table_share + (1.0 - tenant.table_share) / shards as f64;
+    let share = tenant.shard_share(shards);
     let size = load.complete_bytes().map(|bytes| format_bytes(bytes * share));
     let need = match server_for(load, share) {
         None => "Even the largest server cannot bear that, so do not migrate to this design".into(),

@@ -36,10 +36,17 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     - Sharded tables have `REPLICA IDENTITY FULL`, so that a row whose key changes can move to its \
     new shard. Their updates and deletes write more WAL.";
 
-const SKEW: &str = "**The table assumes that the rows spread evenly.** If the report names a \
-    large tenant, that does not hold: its shard stores the whole tenant, and the copy lasts as \
-    long as that shard needs. Take the shard's size from the report, and divide it by the rate of \
-    storing.";
+const UNKNOWN_SKEW: &str = "**The table assumes that the rows spread evenly,** because the input \
+    does not show how they divide among the keys. The copy lasts as long as the fullest shard \
+    needs, so give the advisor the columns' statistics if one tenant may be large.";
+
+const KNOWN_SKEW: &str = "The size of the fullest shard follows the report's estimate of its \
+    share. The copy lasts as long as that shard needs.";
+
+const MISSING_KEYS: &str = "The source notes each INSERT whose key it had to fill, and `bash \
+    migrate.sh status` shows when each table last had one. The switch is refused until there has \
+    been none for `KEYS_QUIET_SECONDS` (600). Raise that to cover jobs that run rarely, or set it \
+    to 0 to switch regardless, for example if the new code is deployed together with the switch.";
 
 const COPY: &str = "Each shard copies its rows from the source, and then follows its changes. The \
     step ends when all have caught up, and the foreign keys have been added.\n\n\
@@ -58,7 +65,8 @@ const COMPARE: &str = "Writes wait for a moment while every server takes a snaps
 
 const SWITCH: &str = "First create the application's roles, grants, functions and triggers on \
     the coordinator, and try its queries there. The coordinator and the shards refuse writes \
-    until now.\n\n\
+    until now. Until the clean-up, keep the `options` of the foreign servers, by which a shard \
+    recognizes the coordinator.\n\n\
     The step holds back new writes, waits for the open ones and for the shards, and advances \
     the target's sequences, which skip up to 1,000 values. It then closes the source and opens \
     the target. If a long transaction or a slow shard would stretch the pause beyond \
@@ -80,22 +88,29 @@ const GO_BACK: &str = "After the switch, the source follows the target by logica
     comparison. A new attempt needs a clean-up and an empty target. Before the switch, the \
     clean-up alone abandons the migration.";
 
-const CONFLICTS: &str = "The source still has the unique constraints that the repairs have \
-    widened, so it refuses a value that two shards have accepted. The second shard's changes \
-    then wait in its WAL. Nothing is lost, but there is no way back until they continue, so \
-    watch `bash migrate.sh status` for the word STOPPED. That step and `go-back` name the \
-    constraint, the key and the row that waits. Use the first remedy that applies, and \
-    replication continues within seconds:\n\n\
-    1. Through the coordinator, change or delete the *other* row with that key, which the \
-    source already has. Changing the row that waits does not help, since that change queues \
-    behind it.\n\
-    2. If the constraint is not a primary key, drop it on the source under `SET \
-    shardlab.allow_ddl = on`. Create it again once the duplicates are gone.\n\
-    3. If two shards wait for each other, or the other row's shard is lost, or the target no \
-    longer has the duplicate, delete the other row on the source. Do so under `SET \
-    shardlab.allow_writes = on` and `SET session_replication_role = replica`, which prevents \
-    cascades. Once the source has caught up, make its rows with that key equal to the target's \
-    in the same way. `go-back` then needs a successful comparison.\n\n\
+const CONFLICTS: &str = "The source still has the constraints that the repairs have widened or \
+    left out, so it may refuse a row that the target has accepted, such as a duplicate. The \
+    changes of that row's server then wait in its WAL. Nothing is lost, but there is no way back \
+    until they continue, so watch `bash migrate.sh status` for the word STOPPED. That step and \
+    `go-back` name the constraint, the key and the row that waits.\n\n\
+    1. Through the coordinator, change or delete rows until none violates the constraint. For a \
+    duplicate, either of the two rows will do.\n\
+    2. Run `bash migrate.sh repair`. It lets the source skip the refused rows, copies every row \
+    that then differs from the target, and ends with a comparison. It pauses writes three times, \
+    and reads all tables twice, and those that differ a third time. Until it has succeeded, the \
+    source may lack rows, and `go-back` is refused.\n\n\
+    Two shortcuts need no repair, and let replication continue within seconds. If the row that the \
+    source already has is on another shard than the row that waits, change or delete the former \
+    through the coordinator. On the same shard, that change would queue behind the refused row. \
+    Or, unless the constraint is a primary key, drop it on the source under `SET \
+    shardlab.allow_ddl = on`.\n\n\
+    A repair needs all servers. If one is lost, save the other row with that key and delete it on \
+    the source, under `SET shardlab.allow_writes = on` and `SET session_replication_role = \
+    replica`, which prevents cascades. If the source has no such row, run `CALL \
+    shardlab.skip_refused_rows()` there, and keep that session open during `go-back`. The refused \
+    row then stays only on its shard. In both cases, the source may apply a later change to the \
+    wrong one of the two rows, so check them after going back, and insert the missing one with a \
+    new key.\n\n\
     Replication checks neither foreign keys nor deferrable unique constraints, so the source \
     accepts a violation of those that the target has let through.";
 
@@ -145,10 +160,14 @@ pub(crate) fn steps(
         Step::new("Prepare the servers", servers_step(requirements, shards)),
         Step::new("Backfill the source", backfill.trim_end().into()),
     ];
+    let mut switch = command("switch", SWITCH);
+    if !new_keys.is_empty() {
+        switch = format!("{MISSING_KEYS}\n\n{switch}");
+    }
     let after = [
         Step::new("Copy the rows", command("copy", COPY)),
         Step::new("Compare the checksums", command("compare", COMPARE)),
-        switch_step(new_keys, &command("switch", SWITCH)),
+        switch_step(new_keys, &switch),
         Step::new("Go back if necessary", GO_BACK.into()),
         Step::new("If the source refuses a row", CONFLICTS.into()),
         Step::new("If a server is lost", LOST_SERVERS.into()),
@@ -168,16 +187,14 @@ fn duration_step(plan: &Plan, shards: usize) -> String {
         0 => String::new(),
         count => format!(" The estimate leaves out {} of unknown size.", pluralize(count, "table")),
     };
+    let skew = if plan.fullest_shard_share.is_some() { KNOWN_SKEW } else { UNKNOWN_SKEW };
     format!(
         "{ONLINE}\n\n{}\n\nThe rates are assumptions, so time the steps on a restored backup and \
          scale the durations.{omission} It is also assumed that the source can serve all the \
          shards' scans at once. Catching up and validating the foreign keys come on top. \
          Each shard applies changes in one process, so if it needs half of its time for new \
-         writes, catching up takes as long as the copy.\n\n{SKEW}",
-        markdown_table(
-            ["Step", "Work", "Assumed rate", "Duration without skew"],
-            estimate.rows().into_iter()
-        )
+         writes, catching up takes as long as the copy.\n\n{skew}",
+        markdown_table(["Step", "Work", "Assumed rate", "Duration"], estimate.rows().into_iter())
     )
 }
 
