@@ -1,6 +1,6 @@
 //! `shardlab verify --migrate` on real servers, with the exported scripts and with broken ones.
 
-use super::cases::{Case, HOSTILE, fixture};
+use super::cases::{Case, HOSTILE, fixture, sharded_by_first_column};
 use shardlab_advisor::Advisor;
 use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::{ExportFile, Input, Options, Pin, Placement, TableDesign, Target};
@@ -82,6 +82,18 @@ fn no_write_is_lost_with_the_recommended_design_of_an_example() {
 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
+fn excuses_generated_values_that_break_a_constraint() {
+    let case = sharded_by_first_column(
+        "create table ranges (id serial primary key, low integer not null, high integer not null,
+            check (low % 3 <= high % 3));",
+    );
+    let Some(report) = rehearse(&advisor(case), None) else { return };
+    assert!(report.passed);
+    assert!(report.phases[0].on_source.refused > 0 && report.phases[0].on_target.refused > 0);
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
 fn fails_without_the_fence() {
     let (old, new) = ("IF to_regclass('shardlab.closed') IS NOT NULL THEN", "IF false THEN");
     assert_fails(&PlantedBug { file: "migration-fence.sql", old, new }, LOST_ON_THE_WAY);
@@ -115,6 +127,51 @@ fn fails_if_the_sequences_stay_behind() {
     let (old, new) = ("PERFORM setval(", "PERFORM (");
     let bug = PlantedBug { file: "migration-sequences.sql", old, new };
     assert_fails(&bug, "a sequence returned a value twice");
+}
+
+/// A statement trigger on the coordinator, which raises `sqlstate` if `condition` holds.
+struct FailingTrigger<'a> {
+    event: &'a str,
+    table: &'a str,
+    condition: &'a str,
+    sqlstate: &'a str,
+}
+
+fn assert_fails_with_trigger(trigger: &FailingTrigger<'_>, failure: &str) {
+    let FailingTrigger { event, table, condition, sqlstate } = trigger;
+    let old = "SET standard_conforming_strings = on;";
+    let new = format!(
+        "{old} CREATE SEQUENCE sharding.calls;
+        CREATE FUNCTION planted() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
+            IF {condition} THEN RAISE SQLSTATE '{sqlstate}'; END IF; RETURN NULL; END$$;
+        CREATE TRIGGER zz_planted BEFORE {event} ON {table} EXECUTE FUNCTION planted();"
+    );
+    assert_fails(&PlantedBug { file: "after-load.sql", old, new: &new }, failure);
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn fails_if_the_target_rejects_inserts_and_deletes() {
+    let (event, table) = ("INSERT OR DELETE", "crops");
+    let trigger = FailingTrigger { event, table, condition: "true", sqlstate: "P0001" };
+    assert_fails_with_trigger(&trigger, "DELETE on \"crops\" failed on the target");
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn fails_if_an_excusable_error_hits_every_update_of_a_table() {
+    let (event, table) = ("UPDATE", "plans");
+    let trigger = FailingTrigger { event, table, condition: "true", sqlstate: "23514" };
+    assert_fails_with_trigger(&trigger, "the target acknowledged no UPDATE on \"plans\"");
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn fails_after_an_outage_that_is_not_read_only() {
+    let (event, table) = ("INSERT OR UPDATE OR DELETE", "users");
+    let condition = "nextval('sharding.calls') <= 3";
+    let trigger = FailingTrigger { event, table, condition, sqlstate: "57P03" };
+    assert_fails_with_trigger(&trigger, "(SQLSTATE 57P03)");
 }
 
 #[test]

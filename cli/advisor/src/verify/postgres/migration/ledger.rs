@@ -61,7 +61,7 @@ impl Ledger {
             share.push(Vec::new());
         }
         for (number, entry) in entries.into_iter().enumerate() {
-            // Without a primary key, an update may make two rows equal, and a later write would
+            // Without a primary key, an update could make two rows equal, and a later write would
             // then change both. One writer gets the whole table, so that it can detect and avoid
             // such rows.
             let writer = if writes.primary_key.is_empty() { position } else { number };

@@ -8,9 +8,12 @@
 //!
 //! A migration that works on an idle database can still lose the writes that arrive at the wrong
 //! moment. The rehearsal therefore runs the exported `migrate.sh`, unchanged, while several
-//! `writers` insert, update and delete rows of the user's tables. `source` loads those tables, and
-//! `statements` builds the writes. `script` kills each step a few times before it lets it finish,
-//! and then runs it once more.
+//! `writers` insert, update and delete rows of the user's tables. `source` loads those tables,
+//! `choice` and `statements` build the writes, and `write_log` records their results. `script`
+//! kills each step a few times before it lets it finish, and then runs it once more.
+//!
+//! Like a real application, the writers at first know nothing of the backfilled keys, and the
+//! source's triggers fill them. They supply the keys after the copy, as the switch demands.
 //!
 //! The scripts' own checksums are under test, so the rehearsal does not rely on them. The writers
 //! keep a `ledger` of what the rows must be after their acknowledged writes. The ledger is audited
@@ -19,11 +22,13 @@
 //! For example, if the switch did not wait for a shard, an update that the source had acknowledged
 //! would be missing there. The next write to that row would not find it, or else the audit would.
 
+mod choice;
 mod ledger;
 mod outcome;
 mod script;
 mod source;
 mod statements;
+mod write_log;
 mod writers;
 
 pub use outcome::{MigrationReport, Phase, StepRun, WriteCounts};
@@ -35,20 +40,36 @@ use crate::verify::{Experiment, progress};
 use ledger::Ledger;
 use postgres::{Config, NoTls};
 use script::Script;
-use shardlab_advisor::export::export;
 use shardlab_advisor::model::ExportFile;
 use std::path::Path;
-use std::thread;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
+use std::{fmt, thread};
 
 /// The writers continue for this long after a handover, so that the new side takes some writes too.
+/// They do the same once they have begun to supply the backfilled keys.
 const SETTLING_TIME: Duration = Duration::from_secs(2);
 
+const KEYS_NOTE: &str = "Note: after the copy, the writers supplied the backfilled keys. Your \
+    application must do the same, or the switch is refused.";
+
 /// One of the two databases to which the application can write.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Side {
     Source,
     Target,
+}
+
+impl Side {
+    fn other(self) -> Self {
+        if self == Self::Source { Self::Target } else { Self::Source }
+    }
+}
+
+impl fmt::Display for Side {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if *self == Self::Source { "source" } else { "target" })
+    }
 }
 
 /// The addresses of the source and the coordinator.
@@ -95,8 +116,7 @@ pub(in crate::verify) fn rehearse(
     bin_dir: &Path,
     edit_files: impl FnOnce(&mut [ExportFile]),
 ) -> Result<MigrationReport> {
-    let advisor = experiment.advisor;
-    let mut files = export(&advisor.input.schema, experiment.design, &advisor.options).files;
+    let mut files = experiment.advisor.export().files;
     edit_files(&mut files);
     run(experiment, bin_dir, &files).map_err(|error| describe(&*error).into())
 }
@@ -122,7 +142,10 @@ fn run(
 
     progress("Loading the source");
     let source = &mut databases[0];
-    let notes = source::load(source, experiment)?;
+    let mut notes = source::load(source, experiment)?;
+    if experiment.design.tables.iter().any(|table| table.backfill.is_some()) {
+        notes.push(KEYS_NOTE.into());
+    }
     let version: String = source.client.query_one("SHOW server_version", &[])?.try_get(0)?;
     let mut ledger = Ledger::read(&mut source.client, experiment)?;
     let mut report = MigrationReport {
@@ -163,12 +186,16 @@ impl Leg {
     /// Runs the steps under writes until one fails, and then audits the side that should have all
     /// writes.
     fn run(&self, script: &mut Script, ledger: &mut Ledger, sides: &Sides) -> Result<Phase> {
+        let supplies_keys = AtomicBool::new(self.origin == Side::Target);
         let run_steps = || -> Result<Vec<StepRun>> {
             let mut runs = Vec::new();
             for step in self.steps {
                 progress(&format!("Running migrate.sh {step}"));
                 let mut run = script.rehearse(step)?;
-                if ["switch", "go-back"].contains(step) {
+                if *step == "copy" {
+                    supplies_keys.store(true, Ordering::Relaxed);
+                }
+                if ["copy", "switch", "go-back"].contains(step) {
                     thread::sleep(SETTLING_TIME);
                 }
                 run.ended = Instant::now();
@@ -180,7 +207,8 @@ impl Leg {
             }
             Ok(runs)
         };
-        let (steps, log) = writers::write_during(ledger, sides, self.origin, run_steps)?;
+        let (steps, log) =
+            writers::write_during(ledger, sides, self.origin, &supplies_keys, run_steps)?;
         let mut steps = steps?;
         for step in &mut steps {
             step.longest_wait_ms = log.longest_wait(step.started, step.ended).as_millis() as u64;
@@ -188,6 +216,8 @@ impl Leg {
         // After a failed step, the writes must be on whichever side was last to take one.
         let is_complete = steps.iter().all(|step| step.error.is_none());
         let audited = if is_complete { self.destination } else { log.last_side(self.origin) };
+        let unproven_writes =
+            if is_complete { log.unproven_writes(self.origin, &ledger.tables) } else { Vec::new() };
         Ok(Phase {
             name: self.name.into(),
             steps,
@@ -196,6 +226,8 @@ impl Leg {
             lost_writes: log.lost_writes,
             repeated_ids: log.repeated_ids,
             wrong_rows: ledger.audit(&mut sides.connect(audited)?)?,
+            write_errors: log.errors.into_iter().collect(),
+            unproven_writes,
         })
     }
 }

@@ -2,11 +2,14 @@
 
 use serde::Serialize;
 use shardlab_base::number::pluralize;
+use std::collections::HashSet;
 use std::fmt;
 use std::time::Instant;
 
 /// A write that waits this long fails the rehearsal.
-const MAX_WAIT_MS: u64 = 2_000;
+pub(super) const MAX_WAIT_MS: u64 = 2_000;
+/// The text names at most this many failures, since one fault may affect every table.
+const MAX_SHOWN_FAILURES: usize = 10;
 
 /// The observations of one rehearsal.
 #[derive(Debug, Default, Serialize)]
@@ -36,6 +39,10 @@ pub struct Phase {
     pub repeated_ids: u64,
     /// Rows that the audit found missing or superfluous. A changed row counts as both.
     pub wrong_rows: u64,
+    /// The kinds of write that failed with an error which no generated value explains.
+    pub write_errors: Vec<String>,
+    /// The kinds of write that worked before the handover, but never after it.
+    pub unproven_writes: Vec<String>,
 }
 
 /// All runs of one step of `migrate.sh`.
@@ -61,9 +68,10 @@ pub struct WriteCounts {
     /// Updates of a shard key or a foreign key.
     pub key_updates: u64,
     pub deletes: u64,
-    /// Writes that failed with an error other than that of a read-only side, for example because a
-    /// generated value broke a constraint. They do not fail the rehearsal.
+    /// Writes whose generated values broke a constraint. They do not fail the rehearsal.
     pub refused: u64,
+    /// Writes that ended with any other error, each of which fails the rehearsal.
+    pub failed: u64,
 }
 
 impl WriteCounts {
@@ -73,6 +81,7 @@ impl WriteCounts {
         self.key_updates += other.key_updates;
         self.deletes += other.deletes;
         self.refused += other.refused;
+        self.failed += other.failed;
     }
 
     fn acknowledged(self) -> u64 {
@@ -116,6 +125,7 @@ impl Phase {
                 failures.push(format!("a write waited {longest_wait_ms} ms during {name}"));
             }
         }
+        failures.extend(self.write_errors.iter().chain(&self.unproven_writes).cloned());
         // A handover without writes before and after it would prove nothing.
         let is_idle = self.on_source.acknowledged() == 0 || self.on_target.acknowledged() == 0;
         if is_idle && failures.is_empty() {
@@ -128,17 +138,20 @@ impl Phase {
 impl MigrationReport {
     pub(super) fn conclude(&mut self) {
         self.failures = self.phases.iter().flat_map(Phase::failures).collect();
+        // The same kind of write may fail in both directions.
+        let mut seen = HashSet::new();
+        self.failures.retain(|failure| seen.insert(failure.clone()));
         self.passed = self.failures.is_empty();
     }
 }
 
 impl fmt::Display for WriteCounts {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { inserts, updates, key_updates, deletes, refused } = self;
+        let Self { inserts, updates, key_updates, deletes, refused, failed } = self;
         write!(
             f,
             "{inserts} inserts, {updates} updates, {key_updates} key updates and {deletes} deletes \
-             ({refused} refused)"
+             ({refused} refused for their values, {failed} failed)"
         )
     }
 }
@@ -171,7 +184,9 @@ impl fmt::Display for MigrationReport {
             writeln!(f, "{note}")?;
         }
         if !self.passed {
-            return write!(f, "Failed: {}.", self.failures.join("; "));
+            let (shown, rest) = self.failures.split_at(self.failures.len().min(MAX_SHOWN_FAILURES));
+            let more = (!rest.is_empty()).then(|| format!("; and {} more", rest.len()));
+            return write!(f, "Failed: {}{}.", shown.join("; "), more.unwrap_or_default());
         }
         let steps = self.phases.iter().flat_map(|phase| &phase.steps);
         let longest = steps.map(|step| step.longest_wait_ms).max().unwrap_or_default();

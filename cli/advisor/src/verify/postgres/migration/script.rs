@@ -20,6 +20,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::{env, fs};
 
 const INTERRUPTIONS_PER_STEP: usize = 3;
+/// The switch demands this long without an INSERT that lacks its key, instead of ten minutes. The
+/// source rounds that time up by a second, and both together must fit into `SETTLING_TIME`.
+const KEYS_QUIET_SECONDS: &str = "1";
 const TERMINATE_SESSIONS: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity \
     WHERE application_name = 'shardlab_migration'";
 
@@ -110,6 +113,7 @@ impl Script {
         // The user's own settings, such as REDIRECT or PGHOSTADDR, are meant for real servers.
         command.env_clear().env("PATH", &self.path).env("VERBOSITY", "verbose");
         command.env("SOURCE", &uris[0]).env("TARGET", &uris[1]).env("SHARDS", uris[2..].join(" "));
+        command.env("KEYS_QUIET_SECONDS", KEYS_QUIET_SECONDS);
         command.stdin(Stdio::null()).process_group(0);
         command
     }

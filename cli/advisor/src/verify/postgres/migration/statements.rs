@@ -8,11 +8,11 @@
 //! An update or a delete names every value of its row. A later write therefore cannot hide the loss
 //! of an earlier one: it finds no row instead.
 
-use super::Side;
+use super::choice::Operation;
 use super::ledger::{Entry, Image};
 use crate::Result;
 use postgres::{Client, Row};
-use shardlab_advisor::export::quote::{identifier, identifiers, postgres_literal};
+use shardlab_advisor::export::quote::{identifier, identifiers, postgres_literal, single_line};
 use shardlab_advisor::model::{Cell, Design, Relation, Table, TableDesign};
 use std::collections::{BTreeSet, HashSet};
 use std::sync::Mutex;
@@ -37,7 +37,7 @@ pub(super) struct TableWrites {
     backfill: Option<InheritedKey>,
 }
 
-/// A backfilled key, which the application must supply on the target.
+/// A backfilled key, which the application must supply before the switch.
 struct InheritedKey {
     columns: Vec<String>,
     parent_key: Vec<String>,
@@ -192,16 +192,20 @@ impl TableWrites {
         format!("DELETE FROM {name} t WHERE {condition} RETURNING {returned}")
     }
 
-    /// An INSERT that brings a deleted row back. On the source, the application does not know of a
-    /// backfilled key, and a trigger fills it. On the target, the INSERT takes that key from the
-    /// parent row.
-    pub(super) fn insert(&self, image: &Image, side: Side) -> String {
+    /// Names a kind of write in a message, as in `INSERT on "orders"`.
+    pub(super) fn describe(&self, operation: Operation) -> String {
+        format!("{operation} on {}", single_line(&self.name))
+    }
+
+    /// An INSERT that brings a deleted row back. With `supplies_key`, it takes a backfilled key
+    /// from the parent row. Otherwise it leaves that key to the trigger, which only the source has.
+    pub(super) fn insert(&self, image: &Image, supplies_key: bool) -> String {
         let mut names = self.columns.clone();
         let mut values: Vec<_> = image.iter().map(literal).collect();
         if let Some(serial) = self.serial {
             values[serial] = "DEFAULT".into();
         }
-        if let (Some(key), Side::Target) = (&self.backfill, side) {
+        if supplies_key && let Some(key) = &self.backfill {
             names.extend_from_slice(&key.columns);
             values.extend(key.parent_key.iter().map(|column| self.inherit(key, column, image)));
         }
