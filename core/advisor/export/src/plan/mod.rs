@@ -54,6 +54,8 @@ use shardlab_advisor_model::{
 /// A schema after all repairs for one design and target, from which the export is rendered.
 pub(crate) struct Plan {
     pub target: Target,
+    /// The fullest shard's share of all but the reference tables, if the advisor knows it.
+    pub fullest_shard_share: Option<f64>,
     /// The statements that create extensions, types and sequences, which must run before the tables
     /// are created.
     pub prerequisites: Vec<String>,
@@ -123,9 +125,16 @@ impl Plan {
         let mut names = Names::new(table_names.chain(&view_names).chain(sequence_names));
         let tables = tables.into_iter().zip(design.tables.iter().cloned());
         let tables = tables.map(|(table, design)| PlannedTable::new(table, design)).collect();
-        let common_repairs = Vec::new();
-        let mut plan =
-            Self { target, prerequisites, sequences, tables, views, source, common_repairs };
+        let mut plan = Self {
+            target,
+            fullest_shard_share: None,
+            prerequisites,
+            sequences,
+            tables,
+            views,
+            source,
+            common_repairs: Vec::new(),
+        };
         plan.derive_not_null(design);
         keys::repair(&mut plan);
         foreign_keys::repair(&mut plan);
