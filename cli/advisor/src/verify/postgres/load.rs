@@ -45,7 +45,7 @@ impl Deployment {
         experiment: &Experiment<'_>,
         setup: &Setup,
     ) -> Result<()> {
-        let original = unsharded_setup(&experiment.advisor.input.schema, &experiment.design);
+        let original = unsharded_setup(&experiment.advisor.input.schema, experiment.design);
         apply(&mut self.unsharded, original.types.iter().chain(&original.coordinator))?;
         for sql in &setup.views {
             // If a view fails here, the statements that use it do too, and are not compared.

@@ -15,7 +15,7 @@ use shardlab_base::number::pluralize;
 /// Creates the tables and loads their rows. Returns a note if any rows were left out.
 pub(super) fn load(source: &mut Database, experiment: &Experiment<'_>) -> Result<Vec<String>> {
     let schema = &experiment.advisor.input.schema;
-    let setup = unsharded_setup(schema, &experiment.design);
+    let setup = unsharded_setup(schema, experiment.design);
     apply(source, setup.types.iter().chain(&setup.coordinator))?;
     let mut omitted = 0;
     // The backfilled keys are the last cells of a row, and the original table has no use for them.
