@@ -109,11 +109,10 @@ fn every_log_format_separates_interleaved_transactions() {
     for format in formats {
         let log: String = entries.iter().map(|(session, sql)| format(*session, sql)).collect();
         let input = read(&[&log, SCHEMA]).unwrap();
-        assert_eq!(
-            transactions(&input),
-            [format!("{}; {}", lookup(1), lookup(3)), lookup(2)],
-            "{log}"
-        );
+        // The transactions have the same time, so their order is that of their hashes.
+        let mut found = transactions(&input);
+        found.sort();
+        assert_eq!(found, [format!("{}; {}", lookup(1), lookup(3)), lookup(2)], "{log}");
         assert!(input.workload.is_traced);
         assert!(read(&[&log[..log.len() - 3], SCHEMA]).unwrap_err().contains("truncated"), "{log}");
     }
@@ -151,7 +150,10 @@ fn the_sample_of_a_long_log_is_bounded_and_uniform() {
     let sample = &input.workload.sample;
     assert_eq!(calls(&input), 20_000);
     assert!((4_000..=5_000).contains(&sample.len()));
-    assert!((9_500..10_500).contains(&sample[sample.len() / 2][0].arguments[0].parse().unwrap()));
+    let mut ids: Vec<u32> =
+        sample.iter().map(|calls| calls[0].arguments[0].parse().unwrap()).collect();
+    ids.sort_unstable();
+    assert!((9_500..10_500).contains(&ids[ids.len() / 2]));
 }
 
 #[test]

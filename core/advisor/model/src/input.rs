@@ -221,7 +221,7 @@ pub enum Evidence {
 pub struct Workload {
     /// Queries and DML, without transaction control, settings and catalog queries.
     pub templates: Vec<Template>,
-    /// A bounded, uniform sample of the transactions whose values are known, in log order.
+    /// A bounded, uniform sample of the transactions whose values are known, in order of time.
     pub sample: Vec<Vec<Call>>,
     /// Whether `sample` comes from a log, as opposed to one example per template.
     pub is_traced: bool,
@@ -229,6 +229,10 @@ pub struct Workload {
     /// order.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub has_keyed_pseudonyms: bool,
+    /// Whether the log's timestamps are missing or too coarse, so that the order of `sample` means
+    /// nothing.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub has_unknown_order: bool,
     /// Whether most calls come from the proxy's recordings, which usually show a test suite.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub may_show_tests: bool,
@@ -250,7 +254,7 @@ pub struct Template {
 }
 
 /// One execution of a template, with the values that it was given.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Call {
     /// The template's position in `Workload::templates`.

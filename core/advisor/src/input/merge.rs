@@ -8,18 +8,16 @@
 //! For example, if Monday's log has 100 calls of a query and Tuesday's has 150, the query has 250
 //! calls. If `pg_stat_statements` also reports 9,000, it has 9,000, with the values from the logs.
 
-use super::formats::{Contents, DATE_BYTES};
+use super::formats::Contents;
 use super::matching::fingerprint;
 use super::recorder::{Recording, Usage};
-use super::statistics::parse_as;
+use super::timeline::{Timeline, parse_seconds};
 use crate::model::{Template, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
 use core::mem::take;
-use shardlab_sql::Value;
 
 /// The time from the first to the last call of a log, in seconds.
 #[derive(Clone, Copy)]
@@ -84,6 +82,7 @@ pub(super) fn merge(files: &mut [Contents]) -> Workload {
             recording.times.as_ref().map(|times| times.first.clone()),
             Reverse(recording.sample.items().count()),
             Reverse(recording.calls()),
+            recording.sample.items().map(|transaction| transaction.content_hash).min(),
         )
     });
     let mut merger = Merger::default();
@@ -98,18 +97,6 @@ pub(super) fn merge(files: &mut [Contents]) -> Workload {
         }
     }
     merger.finish()
-}
-
-/// Converts the ISO 8601 timestamp at the start of `time` to seconds, ignoring its time zone.
-fn parse_seconds(time: &str) -> Option<f64> {
-    let date = time.get(..DATE_BYTES)?;
-    let after_separator = time.get(DATE_BYTES + 1..)?;
-    let ends_clock = |symbol: char| !symbol.is_ascii_digit() && symbol != ':' && symbol != '.';
-    let clock = after_separator.split(ends_clock).next()?;
-    match parse_as(&format!("{date} {clock}"), "timestamp")? {
-        Value::Timestamp(micros) => Some(micros as f64 / 1e6),
-        _ => None,
-    }
 }
 
 fn fingerprints(recording: &Recording) -> BTreeSet<String> {
@@ -226,7 +213,6 @@ impl Merger {
 
     /// Adds the wanted templates of `other`, and renumbers its sampled calls to match.
     fn append(&mut self, other: Recording, is_wanted: impl Fn(&Template) -> bool) {
-        let earlier_calls = self.merged.calls();
         let templates = &mut self.merged.templates;
         let known: BTreeMap<String, usize> =
             templates.iter().map(|template| template.sql.clone()).zip(0..).collect();
@@ -252,8 +238,6 @@ impl Merger {
                 call.template = number;
                 true
             });
-            // The appended transactions sort after those of the earlier files.
-            transaction.position = transaction.position.saturating_add(earlier_calls);
             transaction
         });
     }
@@ -265,16 +249,14 @@ impl Merger {
         let seconds = (logged_seconds >= 1.0)
             .then(|| logged_seconds * self.merged.calls() as f64 / self.calls_in_periods as f64);
         let may_show_tests = self.proxied_calls > self.merged.calls() / 2;
-        // Transactions entered the sample as they ended, but are reported in the order they began.
         let mut transactions = self.merged.sample.into_items();
-        transactions.sort_by_key(|transaction| transaction.position);
         transactions.retain(|transaction| !transaction.calls.is_empty());
-        let sample: Vec<_> =
-            transactions.into_iter().map(|transaction| transaction.calls).collect();
+        let Timeline { sample, has_unknown_order } = Timeline::new(transactions);
         Workload {
             templates: self.merged.templates,
             is_traced: self.merged.is_traced && !sample.is_empty(),
             has_keyed_pseudonyms: self.merged.has_keyed_pseudonyms,
+            has_unknown_order,
             may_show_tests,
             sample,
             seconds,

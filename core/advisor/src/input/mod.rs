@@ -9,7 +9,8 @@
 //!   table rows. Both `recorder` and `rows` keep a uniform sample with `sampler`.
 //! - `assemble` combines the files. `schema` and `column` build the tables, or `type_inference` if
 //!   there is no DDL, and `statistics` describes their rows. `merge` joins the workloads with the
-//!   help of `matching`, and `residue` removes leftover data from templates.
+//!   help of `matching` and `timeline`. `residue` removes leftover data from templates, with the
+//!   help of `syntax_numbers`.
 //!
 //! Three further steps work on a finished input. `validate` refuses an inconsistent one, `order`
 //! sorts it, and `redact` prepares one for a share link, replacing its values with the help of
@@ -47,10 +48,12 @@ mod sampler;
 mod schema;
 mod statement;
 mod statistics;
+mod syntax_numbers;
 mod table_names;
 mod template;
 #[cfg(test)]
 mod tests;
+mod timeline;
 mod type_inference;
 mod validate;
 

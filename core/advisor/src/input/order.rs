@@ -4,9 +4,9 @@
 //! their terms. A dump lists tables by name whereas migrations list them by age, so one database
 //! could get two designs. Sorting everything whose order has no meaning rules that out.
 //!
-//! Three orders do have a meaning, and are kept. A log is in order of time, a view may use an
-//! earlier one, and `INSERT INTO t VALUES (...)` relies on the order of the columns. The later
-//! stages therefore break ties between columns by name, through `columns_by_name`.
+//! Three orders do have a meaning, and are kept. `timeline` has sorted the transactions by time, a
+//! view may use an earlier one, and `INSERT INTO t VALUES (...)` relies on the order of the
+//! columns. The later stages therefore break ties between columns by name, with `columns_by_name`.
 
 use crate::model::{Input, Table, Workload};
 use alloc::{vec, vec::Vec};

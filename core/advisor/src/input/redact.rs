@@ -11,11 +11,11 @@
 //! was read.
 
 use super::pseudonym::Pseudonyms;
-use super::residue::is_syntax;
 use super::sampler::Sampler;
 use super::scanner::{Class, Syntax, scan};
 use super::statement::created_name;
 use super::statistics::quantiles;
+use super::syntax_numbers;
 use super::template::{expects_sequence, rewrite};
 use crate::model::{ColumnStats, Input, Schema, Table, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -106,8 +106,9 @@ fn thin_sample(workload: &mut Workload) {
     // Without a log, the sample holds one example per template, and none should be lost needlessly.
     let max_transactions = if workload.is_traced { MAX_TRANSACTIONS } else { usize::MAX };
     let mut sampler = Sampler::new(max_transactions, MAX_SAMPLE_SIZE);
-    for calls in take(&mut workload.sample) {
-        if let Some(priority) = sampler.draw() {
+    // `merge` has put the transactions in a canonical order, so their positions can identify them.
+    for (calls, position) in take(&mut workload.sample).into_iter().zip(0..) {
+        if let Some(priority) = sampler.draw(position) {
             let size = calls.iter().map(|call| 1 + call.arguments.len()).sum();
             sampler.insert(priority, size, calls);
         }
@@ -201,8 +202,8 @@ fn replace_values(input: &mut Input, replace: Replace<'_>) {
 /// sequences, the positions in ORDER BY and GROUP BY, and the modifiers of types.
 fn replace_literals(sql: &mut String, replace: Replace<'_>) {
     let mut context = LiteralContext::default();
-    let tokens: Vec<_> = scan(sql).collect();
-    // `is_syntax` would take a field of the type `char(3)` for a call of MySQL's function.
+    let is_syntax = syntax_numbers::find(&scan(sql).collect::<Vec<_>>());
+    // `syntax_numbers` would take a field of the type `char(3)` for a call of MySQL's function.
     let defines_type = sql.starts_with("create type");
     let mut position = 0;
     *sql = rewrite(sql, |token| {
@@ -213,8 +214,7 @@ fn replace_literals(sql: &mut String, replace: Replace<'_>) {
                 Some(quote_literal(&replace(&token.value(Syntax::Postgres))))
             }
             Class::Number
-                if context.keeps_number(following)
-                    && (defines_type || is_syntax(&tokens, position)) =>
+                if context.keeps_number(following) && (defines_type || is_syntax[position]) =>
             {
                 None
             }

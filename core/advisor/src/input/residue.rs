@@ -12,6 +12,7 @@
 //! Second, `parameterize` keeps the numbers that look like syntax, as in `ORDER BY 1` and
 //! `char(10)`. In `ORDER BY 7351090`, in `OVER (ORDER BY 42)` and in MySQL's function
 //! `CHAR(74, 97)`, the numbers are data after all, so they become further parameters.
+//! `syntax_numbers` finds them.
 //!
 //! Third, if a log was cut or its quotes were misread, the words of a string lie outside any
 //! quotes. The statement then usually fails to parse. In such a statement, every word is hidden
@@ -19,6 +20,7 @@
 
 use super::recorder::OVERFLOW_TEMPLATE;
 use super::scanner::{Class, Token, scan};
+use super::syntax_numbers;
 use super::template::{Parameterized, Slot, expects_sequence, rewrite};
 use crate::access;
 use crate::export::fragment::is_harmless_function;
@@ -33,13 +35,9 @@ use shardlab_sql::value::Type;
 const HIDDEN: &str = "hidden";
 /// Aliases such as `o` and `t1` make a statement readable, and are too short to be secrets.
 const MAX_ALIAS_BYTES: usize = 2;
-/// Enough for any position and for `varchar(65535)`.
-const MAX_SYNTAX_DIGITS: usize = 5;
 /// A quoted word after one of these is a name in every dialect.
 const WORDS_BEFORE_NAME: [&str; 9] =
     [".", "::", "as", "collate", "constraint", "into", "join", "update", "with"];
-/// The words that can follow the left operand of an expression.
-const OPERATOR_KEYWORDS: &str = "and between in is isnull like not notnull operator or";
 /// The keywords that the parser does not reserve, and those of the syntax that it lacks.
 const OTHER_KEYWORDS: &str = "against boolean call collate conflict current delayed div do \
     duplicate excluded execute false first force ignore index key last lock locked match matched \
@@ -154,6 +152,7 @@ fn extract_literals(sql: &str) -> Extracted {
     let parameters =
         tokens.iter().filter_map(|token| token.text.strip_prefix('$')?.parse::<usize>().ok());
     let last_parameter = parameters.max().unwrap_or(0);
+    let is_syntax = syntax_numbers::find(&tokens);
     let mut literals = Vec::new();
     // `rewrite` visits the same tokens in order, so counting them gives each one's position.
     let mut visited = 0;
@@ -161,7 +160,7 @@ fn extract_literals(sql: &str) -> Extracted {
         let position = visited;
         visited += 1;
         let is_value = match token.class {
-            Class::Number => !is_syntax(&tokens, position),
+            Class::Number => !is_syntax[position],
             // A dollar-quoted string in a file that was taken for MySQL's.
             Class::Text => !expects_sequence(&sql[..token.start]),
             _ => false,
@@ -173,92 +172,6 @@ fn extract_literals(sql: &str) -> Extracted {
         Some(format!("${}", last_parameter.saturating_add(literals.len())))
     });
     Extracted { sql, literals }
-}
-
-/// Whether a number that `parameterize` has kept really is a position or a type modifier. Those are
-/// short integers, and are neither operands nor arguments.
-pub(super) fn is_syntax(tokens: &[Token<'_>], position: usize) -> bool {
-    let digits = tokens[position].text;
-    let is_short_integer =
-        digits.len() <= MAX_SYNTAX_DIGITS && digits.bytes().all(|digit| digit.is_ascii_digit());
-    let is_operand = tokens.get(position + 1).is_some_and(is_operator);
-    let preceding = &tokens[..position];
-    is_short_integer
-        && !is_operand
-        && !is_in_function_call(preceding)
-        && !is_constant_sort_key(preceding)
-}
-
-/// Whether a number that follows `preceding` is in an ORDER BY, but is not a position. Only the
-/// ORDER BY of a query has positions, unlike that of a window or an aggregate. A number in
-/// parentheses may be a field of a row, as in `ORDER BY (a, 42)`.
-fn is_constant_sort_key(mut preceding: &[Token<'_>]) -> bool {
-    let mut is_parenthesized = false;
-    loop {
-        let Level { tokens, outside } = Level::ending(preceding);
-        if let Some(by) = tokens.iter().rposition(|token| token.is("by")) {
-            let is_query = outside.is_none()
-                || tokens
-                    .iter()
-                    .any(|token| token.is_any(&["select", "union", "intersect", "except"]));
-            let is_sort_key = by > 0 && tokens[by - 1].is("order");
-            return is_sort_key && (is_parenthesized || !is_query);
-        }
-        // Any other parenthesis belongs to a type, to DISTINCT ON or to a grouping set.
-        match outside {
-            Some(earlier @ [.., last]) if last.is_any(&["by", ",", "("]) => preceding = earlier,
-            _ => return false,
-        }
-        is_parenthesized = true;
-    }
-}
-
-/// The end of a text, from the innermost bracket that is still open. For `f(a, g(b), c`, the level
-/// has `a`, `g` and `c` but not `b`, and `f` is outside it.
-struct Level<'a, 't> {
-    /// The tokens after that bracket, without those in further brackets.
-    tokens: Vec<Token<'t>>,
-    /// The tokens before that bracket; `None` if no bracket is open.
-    outside: Option<&'a [Token<'t>]>,
-}
-
-impl<'a, 't> Level<'a, 't> {
-    fn ending(text: &'a [Token<'t>]) -> Self {
-        let mut level = Self { tokens: Vec::new(), outside: None };
-        let mut depth = 0;
-        for (position, token) in text.iter().enumerate().rev() {
-            depth += token.nesting();
-            if depth > 0 {
-                level.outside = Some(&text[..position]);
-                break;
-            } else if depth == 0 {
-                level.tokens.push(*token);
-            }
-        }
-        level.tokens.reverse();
-        level
-    }
-}
-
-/// Whether a token after a number continues an expression, as `=` does in `ORDER BY 4711 = id`.
-fn is_operator(token: &Token<'_>) -> bool {
-    match token.class {
-        Class::Symbol => !token.is_any(&[",", ")"]),
-        _ => OPERATOR_KEYWORDS.split(' ').any(|keyword| token.is(keyword)),
-    }
-}
-
-/// Whether a number that follows `preceding` is an argument of one of MySQL's functions that have
-/// the name of a type. `char(74, 97)` is such a call, whereas `x::char(74)` and
-/// `CAST(x AS char(74))` have a type.
-fn is_in_function_call(preceding: &[Token<'_>]) -> bool {
-    // Reading backwards, skip the earlier numbers of the list, and then expect `(` and the name.
-    let mut earlier =
-        preceding.iter().rev().skip_while(|token| token.class == Class::Number || token.is(","));
-    let follows_type_name = earlier.next().is_some_and(|token| token.is("("))
-        && earlier.next().is_some_and(|token| token.is_any(&["char", "time", "timestamp"]));
-    let is_cast = earlier.next().is_some_and(|token| token.is_any(&["::", "as"]));
-    follows_type_name && !is_cast
 }
 
 /// Whether a word is safe to show: a short alias, a name in the schema, or a part of SQL itself.

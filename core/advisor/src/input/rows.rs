@@ -21,6 +21,8 @@ use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Reverse;
+use core::hash::Hash;
+use shardlab_base::hash::StableHasher;
 
 /// The limit on the sampled rows of one table.
 const MAX_SAMPLED_ROWS: usize = 10_000;
@@ -75,14 +77,19 @@ impl RowSets {
         self.by_source.is_empty()
     }
 
-    /// Counts a row. `row` is called only if the row is sampled.
-    pub(super) fn add(&mut self, source: &RowSource, row: impl FnOnce() -> Vec<Cell>) {
+    /// Counts a row. `row` is called only if the hash of the unparsed `text` puts it in the sample.
+    pub(super) fn add(
+        &mut self,
+        source: &RowSource,
+        text: &(impl Hash + ?Sized),
+        row: impl FnOnce() -> Vec<Cell>,
+    ) {
         let Some(set) = self.by_source.get_mut(source) else {
             self.open(source);
-            return self.add(source, row);
+            return self.add(source, text, row);
         };
         set.count += 1;
-        if let Some(priority) = set.sample.draw() {
+        if let Some(priority) = set.sample.draw(StableHasher::of(text)) {
             let row = row();
             let cell_bytes =
                 |cell: &Cell| CELL_OVERHEAD_BYTES + cell.as_ref().map_or(0, String::len);

@@ -7,18 +7,31 @@
 //! For example, once the threshold has fallen to a tenth of its range, the sample holds about a
 //! tenth of the items, early and late ones alike. Two samples merge by taking the lower threshold.
 //!
-//! Priorities are hashes of a counter, so the same stream always gives the same sample.
+//! The sample must not depend on the order of the stream, so a priority is a hash of the item's
+//! content and not of its position. Equal items must still be sampled independently, or else a
+//! frequent one would fill the sample or be missing from it. The hash therefore includes the number
+//! of the copy. In any order, three copies of `x` draw the priorities of `(x, 1)`, `(x, 2)` and
+//! `(x, 3)`. The threshold falls in fixed steps, so it also ends at the same value in any order.
+//!
+//! To bound the memory, copies are counted only for the items that have occurred recently. If
+//! an item returns after very many different ones, its numbers start again. Each copy then still
+//! has the same chance, but the sample may vary with the order.
 
+use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use core::mem::take;
 use shardlab_base::hash::mix;
+
+/// The copies of one item are counted for each this many bytes that the sample may have. The counts
+/// thus take at most about as much memory as the sample.
+const SAMPLE_BYTES_PER_COUNT: usize = 64;
 
 /// The sampled items of a stream, in the order of their insertion.
 pub(super) struct Sampler<T> {
     entries: Vec<Entry<T>>,
     /// Only items with a lower priority are in the sample. The threshold never rises.
     threshold: u64,
-    /// The number of priorities drawn so far.
-    draws: u64,
+    copies: CopyCounts,
     /// The total size of the entries.
     bytes: usize,
     max_items: usize,
@@ -31,16 +44,39 @@ struct Entry<T> {
     item: T,
 }
 
+/// The number of times that each recent item has occurred, by the hash of its content.
+#[derive(Default)]
+struct CopyCounts {
+    current: BTreeMap<u64, u64>,
+    /// The former `current`, less the items that have occurred since.
+    previous: BTreeMap<u64, u64>,
+}
+
+impl CopyCounts {
+    /// Counts a copy and returns its number. An item is remembered for at least `window` different
+    /// items after its latest copy.
+    fn count(&mut self, content_hash: u64, window: usize) -> u64 {
+        if self.current.len() >= window {
+            self.previous = take(&mut self.current);
+        }
+        let earlier_copies = || self.previous.remove(&content_hash).unwrap_or(0);
+        let copies = self.current.entry(content_hash).or_insert_with(earlier_copies);
+        *copies += 1;
+        *copies
+    }
+}
+
 impl<T> Sampler<T> {
     pub(super) fn new(max_items: usize, max_bytes: usize) -> Self {
-        Self { entries: Vec::new(), threshold: u64::MAX, draws: 0, bytes: 0, max_items, max_bytes }
+        let copies = CopyCounts::default();
+        Self { entries: Vec::new(), threshold: u64::MAX, copies, bytes: 0, max_items, max_bytes }
     }
 
     /// Draws the priority of the next item, to be passed to `insert`. Returns `None` if the item is
     /// not sampled, which saves the caller from building it.
-    pub(super) fn draw(&mut self) -> Option<u64> {
-        self.draws += 1;
-        let priority = mix(mix(self.draws));
+    pub(super) fn draw(&mut self, content_hash: u64) -> Option<u64> {
+        let copy = self.copies.count(content_hash, self.max_bytes / SAMPLE_BYTES_PER_COUNT);
+        let priority = mix(mix(content_hash) ^ copy);
         (priority < self.threshold).then_some(priority)
     }
 

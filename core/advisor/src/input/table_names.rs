@@ -12,7 +12,7 @@
 //! For example, `WITH c AS (SELECT * FROM pg_class) SELECT extract(year FROM created) FROM c,
 //! orders` names `pg_class` and `orders`. `c` is a CTE, and the FROM of `extract` starts no clause.
 
-use super::scanner::{Scanner, scan};
+use super::scanner::{Scanner, Token, scan};
 use super::statement::table_name;
 use alloc::collections::BTreeSet;
 use alloc::string::String;
@@ -104,18 +104,29 @@ pub(super) fn named_tables(sql: &str) -> Vec<QualifiedName> {
 
 /// The names that are followed by `AS (`, or by a list of columns and `AS (`.
 fn cte_names(sql: &str) -> BTreeSet<String> {
+    let tokens: Vec<Token<'_>> = scan(sql).collect();
+    let is_at = |position: usize, words: &[&str]| {
+        tokens.get(position).is_some_and(|token| token.is_any(words))
+    };
     let mut names = BTreeSet::new();
-    let mut tokens = scan(sql);
-    while let Some(token) = tokens.next() {
-        if !token.is_any(&["with", "recursive", ","]) {
-            continue;
+    // Searching for the end of each list of columns would take quadratic time on nested calls. The
+    // scan instead looks back from each AS, to the name before the brackets that have just closed.
+    let mut open_brackets = Vec::new();
+    // The position of the latest token, or of its opening bracket if it is a closing one.
+    let mut item_start: usize = 0;
+    for (position, token) in tokens.iter().enumerate() {
+        if token.is("as") && is_at(position + 1, &["(", "not", "materialized"]) {
+            let name = item_start.saturating_sub(usize::from(is_at(item_start, &["("])));
+            if name > 0 && is_at(name - 1, &["with", "recursive", ","]) {
+                names.extend(tokens[name].name());
+            }
         }
-        let mut ahead = tokens.clone();
-        let name = ahead.next().and_then(|name| name.name());
-        let _columns = ahead.list();
-        let has_query = ahead.eat("as")
-            && ahead.next().is_some_and(|next| next.is_any(&["(", "not", "materialized"]));
-        names.extend(name.filter(|_| has_query));
+        item_start = position;
+        if token.nesting() > 0 {
+            open_brackets.push(position);
+        } else if token.nesting() < 0 {
+            item_start = open_brackets.pop().unwrap_or(position);
+        }
     }
     names
 }
@@ -142,5 +153,14 @@ mod tests {
             let names: Vec<_> = named_tables(sql).into_iter().map(|table| table.name).collect();
             assert_eq!(names.join(" "), expected, "{sql}");
         }
+    }
+
+    /// A quadratic scan would take many minutes.
+    #[test]
+    fn nested_calls_take_linear_time() {
+        const DEPTH: usize = 200_000;
+        let sql = ["select 1 from pg_class", &", a(".repeat(DEPTH), &")".repeat(DEPTH)].concat();
+        let names: Vec<_> = named_tables(&sql).into_iter().map(|table| table.name).collect();
+        assert_eq!(names, ["pg_class"]);
     }
 }

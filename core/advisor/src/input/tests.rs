@@ -112,10 +112,31 @@ fn queries_of_drivers_are_not_part_of_the_workload() {
 fn a_sample_keeps_everything_that_fits_and_skips_an_oversized_item() {
     let mut sampler = Sampler::new(/* max_items */ 3, /* max_bytes */ 10);
     for item in ["abc", "longer than the limit", "defg"] {
-        let priority = sampler.draw().unwrap();
+        let priority = sampler.draw(item.len() as u64).unwrap();
         sampler.insert(priority, item.len(), item);
     }
     assert_eq!(sampler.into_items(), ["abc", "defg"]);
+}
+
+#[test]
+fn a_sample_is_the_same_in_any_order_and_has_its_share_of_a_frequent_item() {
+    // The sampler remembers 1,000 different items, and there are 5,000. Half of all items are 0.
+    let items = || (0..10_000_u64).map(|number| number % 2 * number);
+    let sample_of = |items: Vec<u64>| {
+        let mut sampler = Sampler::new(/* max_items */ 1000, /* max_bytes */ 64_000);
+        for item in items {
+            if let Some(priority) = sampler.draw(item) {
+                sampler.insert(priority, /* bytes */ 1, item);
+            }
+        }
+        let mut sample = sampler.into_items();
+        sample.sort_unstable();
+        sample
+    };
+    let sample = sample_of(items().collect());
+    assert_eq!(sample, sample_of(items().rev().collect()));
+    let zero_share = sample.partition_point(|&item| item == 0) as f64 / sample.len() as f64;
+    assert!(sample.len() > 800 && (0.45..0.55).contains(&zero_share), "{zero_share}");
 }
 
 #[test]

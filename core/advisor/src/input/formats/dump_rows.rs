@@ -104,7 +104,7 @@ impl CopyIn {
         if take(&mut self.expects_header) {
             return;
         }
-        rows.add(&self.source, || self.format.cells(line, &self.source.columns));
+        rows.add(&self.source, line, || self.format.cells(line, &self.source.columns));
     }
 }
 
@@ -138,7 +138,7 @@ pub(super) fn read_insert(sql: &str, syntax: Syntax, rows: &mut RowSets) -> Opti
     }
     let mut unknown_positions = BTreeSet::new();
     for values in &value_lists {
-        rows.add(&source, || {
+        rows.add(&source, values, || {
             let mut row = Vec::new();
             for (position, value) in values.iter().enumerate() {
                 let cell = cell(value, syntax);

@@ -50,7 +50,7 @@ pub(super) struct Event<'t> {
     pub(super) transaction: &'t str,
     /// Starts with an ISO 8601 timestamp, if known.
     pub(super) time: &'t str,
-    /// Produces the values of the placeholders. It is called only for sampled statements.
+    /// Produces the values of the placeholders. It is called only for queries.
     pub(super) bindings: Option<&'t dyn Fn() -> Bindings>,
     /// The number of calls in a row of counters; `None` for a log entry.
     pub(super) calls: Option<u64>,
@@ -60,8 +60,10 @@ pub(super) struct Event<'t> {
 
 /// A sampled transaction.
 pub(super) struct Transaction {
-    /// The position in the log of the first call.
-    pub(super) position: u64,
+    /// The `Event::time` of the first call.
+    pub(super) time: String,
+    /// A hash of the time, the statements and their arguments.
+    pub(super) content_hash: u64,
     pub(super) calls: Vec<Call>,
 }
 
@@ -151,8 +153,6 @@ pub(super) struct Recorder {
     pub(super) recording: Recording,
     /// The definitions found in the log. They serve as the schema if no file has one.
     pub(super) logged_ddl: String,
-    /// The number of queries seen so far.
-    position: u64,
     index: TemplateIndex,
     prepared: PreparedStatements,
     sessions: BTreeMap<String, Session>,
@@ -286,9 +286,8 @@ impl Recorder {
         let calls = event.calls.unwrap_or(1);
         Usage { calls, ..Usage::default() }.add_to(&mut recording.templates[template]);
         recording.observe_time(event.time);
-        self.position += 1;
         session.awaiting_duration = Some(template);
-        let begin = || OpenTransaction::new(recording.sample.draw(), self.position);
-        session.open.get_or_insert_with(begin).push(template, &slots, event);
+        let open = session.open.get_or_insert_with(|| OpenTransaction::new(event.time));
+        open.push(template, &recording.templates[template].sql, &slots, event);
     }
 }

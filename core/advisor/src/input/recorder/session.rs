@@ -1,7 +1,9 @@
 //! Collects the calls of one connection into transactions, for the recorder's sample.
 //!
-//! Whether a transaction is sampled is decided at its first call. Only then are its arguments
-//! extracted and kept, so most transactions of a long log cost no memory.
+//! A transaction's content decides whether it is sampled, so that the order of the log does not.
+//! Its calls are therefore kept until it ends, and are hashed as they arrive. The hash includes the
+//! time at which the transaction began. In a dated log, equal transactions are thus rare, and the
+//! sampler need not remember them to tell them apart.
 
 use super::{Event, Transaction};
 use crate::input::sampler::Sampler;
@@ -9,8 +11,9 @@ use crate::input::template::Slot;
 use crate::model::Call;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::hash::StableHasher;
 
-/// A sampled transaction records no further calls once it has exceeded this size.
+/// A transaction records no further calls once it has exceeded this size.
 const MAX_TRANSACTION_BYTES: usize = 128 << 10;
 
 // The estimated memory of a call and of an argument, besides their text. These are fixed instead of
@@ -34,12 +37,8 @@ pub(super) struct Session {
 
 /// A transaction whose end the log has not shown yet.
 pub(super) struct OpenTransaction {
-    /// The priority that the sampler drew; `None` if the transaction is not sampled.
-    priority: Option<u64>,
-    /// The position in the log of the first call.
-    position: u64,
-    calls: Vec<Call>,
-    /// The estimated memory of `calls`.
+    transaction: Transaction,
+    /// The estimated memory of the calls.
     bytes: usize,
 }
 
@@ -51,24 +50,29 @@ impl Session {
 
     /// Ends the open transaction, if any, and offers it to the sample.
     pub(super) fn close(&mut self, sample: &mut Sampler<Transaction>) {
-        if let Some(OpenTransaction { priority: Some(priority), position, calls, bytes }) =
-            self.open.take()
-            && !calls.is_empty()
+        if let Some(OpenTransaction { transaction, bytes }) = self.open.take()
+            && !transaction.calls.is_empty()
+            && let Some(priority) = sample.draw(transaction.content_hash)
         {
-            sample.insert(priority, bytes, Transaction { position, calls });
+            sample.insert(priority, bytes, transaction);
         }
     }
 }
 
 impl OpenTransaction {
-    pub(super) fn new(priority: Option<u64>, position: u64) -> Self {
-        Self { priority, position, calls: Vec::new(), bytes: 0 }
+    pub(super) fn new(time: &str) -> Self {
+        let transaction = Transaction {
+            time: time.into(),
+            content_hash: StableHasher::of(time),
+            calls: Vec::new(),
+        };
+        Self { transaction, bytes: time.len() }
     }
 
-    /// Adds a call to a sampled transaction that has room for it, unless the log lacks the value of
-    /// one of its placeholders.
-    pub(super) fn push(&mut self, template: usize, slots: &[Slot], event: &Event<'_>) {
-        if self.priority.is_none() || self.bytes > MAX_TRANSACTION_BYTES {
+    /// Adds a call if the transaction has room for it, unless the log lacks the value of one of its
+    /// placeholders. `sql` is the text of the template, whose number depends on the log's order.
+    pub(super) fn push(&mut self, template: usize, sql: &str, slots: &[Slot], event: &Event<'_>) {
+        if self.bytes > MAX_TRANSACTION_BYTES {
             return;
         }
         let mut bindings = event.bindings.map(|produce| produce()).unwrap_or_default();
@@ -79,7 +83,9 @@ impl OpenTransaction {
         if let Some(arguments) = arguments.collect::<Option<Vec<_>>>() {
             let sizes = arguments.iter().map(|argument| ARGUMENT_OVERHEAD_BYTES + argument.len());
             self.bytes += CALL_OVERHEAD_BYTES + sizes.sum::<usize>();
-            self.calls.push(Call { template, arguments });
+            let Transaction { content_hash, calls, .. } = &mut self.transaction;
+            *content_hash = StableHasher::of(&(*content_hash, sql, &arguments));
+            calls.push(Call { template, arguments });
         }
     }
 }

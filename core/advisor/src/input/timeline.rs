@@ -1,0 +1,55 @@
+//! Orders the sampled transactions by their timestamps, and not by their places in the files.
+//!
+//! Later stages draw smaller samples and look for rising values, so their results depend on the
+//! order of the transactions. That order must follow from the transactions themselves. They are
+//! sorted by the time at which they began, and then by the hash of their content.
+//!
+//! The hash shuffles the transactions that have the same time, which are all of them in a log
+//! without timestamps. Rising values would then look unordered, so such an order is marked as
+//! unknown, and nothing is concluded from it.
+
+use super::formats::DATE_BYTES;
+use super::recorder::Transaction;
+use super::statistics::parse_as;
+use crate::model::Call;
+use alloc::{collections::BTreeSet, format, vec::Vec};
+use shardlab_sql::Value;
+
+/// The order is known if on average at most this many transactions share a timestamp. `risks`
+/// tolerates that much disorder, since concurrent sessions cause it too.
+const MAX_TRANSACTIONS_PER_TIME: usize = 4;
+
+/// The sampled transactions in their canonical order. `Workload` explains the fields.
+pub(super) struct Timeline {
+    pub(super) sample: Vec<Vec<Call>>,
+    pub(super) has_unknown_order: bool,
+}
+
+impl Timeline {
+    pub(super) fn new(mut transactions: Vec<Transaction>) -> Self {
+        transactions.sort_by_cached_key(|transaction| {
+            (parse_microseconds(&transaction.time), transaction.content_hash)
+        });
+        let times: BTreeSet<&str> =
+            transactions.iter().map(|transaction| transaction.time.as_str()).collect();
+        let has_unknown_order = transactions.len() > MAX_TRANSACTIONS_PER_TIME * times.len();
+        let sample = transactions.into_iter().map(|transaction| transaction.calls).collect();
+        Self { sample, has_unknown_order }
+    }
+}
+
+/// Converts the ISO 8601 timestamp at the start of `time` to seconds, ignoring its time zone.
+pub(super) fn parse_seconds(time: &str) -> Option<f64> {
+    parse_microseconds(time).map(|microseconds| microseconds as f64 / 1e6)
+}
+
+fn parse_microseconds(time: &str) -> Option<i64> {
+    let date = time.get(..DATE_BYTES)?;
+    let after_separator = time.get(DATE_BYTES + 1..)?;
+    let ends_clock = |symbol: char| !symbol.is_ascii_digit() && symbol != ':' && symbol != '.';
+    let clock = after_separator.split(ends_clock).next()?;
+    match parse_as(&format!("{date} {clock}"), "timestamp")? {
+        Value::Timestamp(micros) => Some(micros),
+        _ => None,
+    }
+}
