@@ -7,7 +7,7 @@
 use crate::Result;
 use crate::inputs::{InputArgs, in_file};
 use crate::terminal::{printable_json, with_printable_error};
-use shardlab_advisor::export::{export, quote::single_line, report};
+use shardlab_advisor::export::{export_recommendation, quote::single_line, report};
 use shardlab_advisor::model::{
     COMMANDS, ExportFile, InputCommand, Report, Route, Schema, TableDesign,
 };
@@ -136,7 +136,7 @@ fn write_export(
     inputs: &InputArgs,
 ) -> Result<()> {
     let design = &report.candidates[0].design;
-    let mut export = export(&advisor.input.schema, design, &advisor.options);
+    let mut export = export_recommendation(&advisor.input.schema, report);
     export.files.push(ExportFile { name: "report.html".into(), text: report::html(report) });
     export.files.push(SavedDesign::new(advisor, design).to_file());
     match simulate::scenario(advisor, design) {

@@ -80,7 +80,7 @@ impl Advisor {
         analysis.check_workload()?;
         let load = Load::new(&input, &analysis, assumptions);
         let options = options.or_shards(load.recommended_shards());
-        let ranking = search::rank(&input, &analysis, &options, load.outlook())?;
+        let ranking = search::rank(&input, &analysis, &options, &load)?;
         Ok(Self { input, options, analysis, ranking, load, all_views })
     }
 

@@ -11,11 +11,13 @@
 #[cfg(test)]
 mod tests;
 mod trace;
+mod updates;
 
 use crate::access::{Analysis, names, unique_keys};
 use crate::model::{Column, Input, Kind, Table};
 use alloc::{string::String, vec, vec::Vec};
 use trace::{ColumnTrace, Trend};
+pub(crate) use updates::assigns_whole_row;
 
 /// A column whose values correlate this much with the order of the rows was filled in rising order.
 const MIN_RISING_CORRELATION: f64 = 0.9;
@@ -87,6 +89,9 @@ pub struct KeyRisk {
     pub null_share: f64,
     /// Whether a statement of the workload changes the column.
     pub is_mutable: bool,
+    /// Whether the column is assigned only along with the rest of its row, which leaves it open
+    /// whether the value ever changes.
+    pub is_written_back: bool,
     /// Whether the column seems to hold personal data, which includes e-mail addresses.
     pub is_personal: bool,
     pub is_email: bool,
@@ -154,6 +159,7 @@ impl ColumnFacts<'_> {
             largest_call_share: trace.largest_share(),
             null_share: self.column.stats.as_ref().map_or(0.0, |stats| stats.null_share),
             is_mutable: trace.is_updated,
+            is_written_back: trace.is_written_back && !trace.is_updated,
             is_personal,
             is_email,
             is_category: distinct.is_none() && !self.is_unique && self.is_named(CATEGORIES),

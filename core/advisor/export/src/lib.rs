@@ -40,8 +40,8 @@ mod vitess;
 pub use backfill::{Backfill, backfills, migrated_schema};
 pub use checked::checked_schema;
 
-use alloc::vec::Vec;
-use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema, Target};
+use alloc::{format, vec::Vec};
+use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Report, Schema, Target};
 
 /// The target's definitions and the migration runbook. `schema` is the original schema, before any
 /// backfill, and `design` must list its tables in the same order.
@@ -59,6 +59,21 @@ pub fn export(schema: &Schema, design: &Design, options: &Options) -> Export {
         Target::DynamoDb => dynamodb::deployment(&plan),
     };
     migration::assemble(design, options, &plan, deployment)
+}
+
+/// The export of a report's best design. If that design is not viable, each runbook says so first.
+#[must_use]
+pub fn export_recommendation(schema: &Schema, report: &Report) -> Export {
+    let Some(best) = report.candidates.first() else { return Export::default() };
+    let mut export = export(schema, &best.design, &report.options);
+    if let Some(obstacle) = &report.verdict.obstacle {
+        let warning =
+            format!("> **{}.** {}\n\n", report.verdict.headline, quote::markdown(obstacle));
+        for runbook in export.files.iter_mut().filter(|file| file.name.starts_with("runbook")) {
+            runbook.text.insert_str(0, &warning);
+        }
+    }
+    export
 }
 
 /// The constraints that the target would refuse or stop enforcing, with the export's repairs.

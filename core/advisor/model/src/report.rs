@@ -51,6 +51,9 @@ pub struct Verdict {
     pub headline: String,
     /// The deciding figure, and any caveat that the user must not miss.
     pub summary: String,
+    /// A paragraph on why the best design must not be used; `None` if it is viable.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<String>,
     /// All figures and assumptions, including those of the summary.
     pub explanation: String,
 }

@@ -104,6 +104,7 @@ pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
         largest_call_share: product(left.largest_call_share, right.largest_call_share),
         null_share: left.null_share * right.null_share,
         is_mutable: left.is_mutable || right.is_mutable,
+        is_written_back: left.is_written_back || right.is_written_back,
         is_personal: left.is_personal || right.is_personal,
         is_email: left.is_email || right.is_email,
         is_category: (left.is_category || right.is_category)

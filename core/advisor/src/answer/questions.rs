@@ -10,7 +10,8 @@
 //!
 //! Further questions arise where only a nullable reference keeps a table from its parent's shard,
 //! where a table is copied although nothing indicates its size, and where the decision to copy a
-//! table depends on writes that may only load test data.
+//! table depends on writes that may only load test data. Finally, an ORM that saves whole rows
+//! hides whether a shard key ever changes.
 
 use super::list;
 use crate::Advisor;
@@ -59,11 +60,12 @@ fn tied_runner_up(ranking: &Ranking) -> Option<BTreeMap<usize, Rival>> {
         }
     }
     let is_tied = (runner_up.cost - winner.cost).abs() < margin;
-    (is_tied && ranking.evaluations[1].obeys_pins).then_some(rivals)
+    let evaluation = &ranking.evaluations[1];
+    (is_tied && evaluation.obeys_pins && evaluation.overload.is_none()).then_some(rivals)
 }
 
-/// The open questions, with that about the runner-up first and the others by their tables'
-/// importance.
+/// The open questions. Those about changing keys and about the runner-up come first, and the others
+/// follow by their tables' importance.
 pub(super) fn questions(
     advisor: &Advisor,
     design: &Design,
@@ -73,10 +75,11 @@ pub(super) fn questions(
     let mut tables: Vec<usize> = (0..grounds.len()).collect();
     tables.sort_by(|&left, &right| grounds[right].importance.total_cmp(&grounds[left].importance));
 
-    let mut questions = Vec::new();
-    if let Some(&table) = tables.iter().find(|table| ties.in_runner_up.contains_key(table)) {
-        let mut question =
-            about_tie(&design.tables[table], &ties.in_runner_up[&table], &grounds[table]);
+    let mut questions = Vec::from_iter(about_written_back_keys(design, grounds, &tables));
+    let mut differing = tables.iter().filter_map(|&table| {
+        about_tie(&design.tables[table], ties.in_runner_up.get(&table)?, &grounds[table])
+    });
+    if let Some(mut question) = differing.next() {
         let runner_up = &advisor.ranking.candidates[1].name;
         question.consequence += &format!(" This decides between the design and “{runner_up}”.");
         questions.push(question);
@@ -86,17 +89,41 @@ pub(super) fn questions(
         if let Some(column) = &grounds[table].blocked_reference {
             questions.push(about_reference(&placed.table, column));
         } else if let Some(rival) = ties.alone.get(&table) {
-            questions.push(about_tie(placed, rival, &grounds[table]));
+            questions.extend(about_tie(placed, rival, &grounds[table]));
         } else if let Some(rival) =
             instead_of_blind_copy(&advisor.input.schema.tables[table], placed, &grounds[table])
         {
-            questions.push(about_tie(placed, &rival, &grounds[table]));
+            questions.extend(about_tie(placed, &rival, &grounds[table]));
         } else if depends_on_doubtful_writes(advisor, design, placed, &grounds[table]) {
             questions.push(about_writes(&advisor.input.schema.tables[table], placed.placement));
         }
     }
     questions.truncate(MAX_QUESTIONS);
     questions
+}
+
+/// One question for all keys that updates assign along with their rows, since an ORM does that to
+/// most tables. `tables` has the most important table first.
+fn about_written_back_keys(
+    design: &Design,
+    grounds: &[Grounds],
+    tables: &[usize],
+) -> Option<Question> {
+    let qualified_column = |&table: &usize| {
+        let column = grounds[table].written_back_column.as_ref()?;
+        Some(format!("{}.{column}", design.tables[table].table))
+    };
+    let columns: Vec<String> = tables.iter().filter_map(qualified_column).collect();
+    let question = match &columns[..] {
+        [] => return None,
+        [column] => format!("Does {column} ever change in an existing row?"),
+        _ => format!("Does any of {} ever change in an existing row?", list(&columns)),
+    };
+    let consequence = "Updates assign such a column along with the rest of the row, as an ORM does \
+        when it saves an object, so they cannot tell. If it never changes, keep the design, and \
+        leave the column out of those updates. If it does, the row must move to another shard: \
+        delete and insert it if that is rare, and otherwise pin the table to another key.";
+    Some(Question { question, consequence: consequence.into() })
 }
 
 /// Sharding by the primary key, if the table is copied although nothing indicates its size.
@@ -178,7 +205,8 @@ pub(super) fn describe_placement(rival: &Rival) -> String {
 }
 
 /// The question that decides between a table's placement and its rival. At least one has a key.
-fn about_tie(placed: &TableDesign, rival: &Rival, grounds: &Grounds) -> Question {
+/// Returns `None` if the statements already show that requests use neither of two keys.
+fn about_tie(placed: &TableDesign, rival: &Rival, grounds: &Grounds) -> Option<Question> {
     let table = &placed.table;
     // The advice for the shorter key comes first, where a placement without a key has the shortest.
     let mut options =
@@ -188,6 +216,7 @@ fn about_tie(placed: &TableDesign, rival: &Rival, grounds: &Grounds) -> Question
     let (short, long) = (list(short_key), list(long_key));
 
     let is_always_searched = |column| grounds.always_searched.contains(column);
+    let is_unused = |key: &[String]| key.iter().any(|name| grounds.never_searched.contains(name));
     let (question, source) = if [placed.placement, rival.placement].contains(&Placement::Unsharded)
     {
         (
@@ -205,7 +234,7 @@ fn about_tie(placed: &TableDesign, rival: &Rival, grounds: &Grounds) -> Question
             "Column statistics from production",
         )
     } else if short_key.iter().chain(long_key).all(is_always_searched) {
-        return Question {
+        return Some(Question {
             question: format!(
                 "Do transactions on {table} more often stay within one {short} or one {long}?"
             ),
@@ -213,20 +242,22 @@ fn about_tie(placed: &TableDesign, rival: &Rival, grounds: &Grounds) -> Question
                 "The statements use both, so their counts cannot tell. If one {short}, \
                  {if_short}. If one {long}, {if_long}."
             ),
-        };
+        });
+    } else if is_unused(short_key) && is_unused(long_key) {
+        return None;
     } else {
-        return Question {
+        return Some(Question {
             question: format!("Do more requests reach {table} by {short} or by {long}?"),
             consequence: format!(
                 "If by {short}, {if_short}. If by {long}, {if_long}. A log of a typical period in \
                  production would tell."
             ),
-        };
+        });
     };
-    Question {
+    Some(Question {
         question,
         consequence: format!("If so, {if_short}. If not, {if_long}. {source} would tell."),
-    }
+    })
 }
 
 fn about_reference(table: &str, column: &str) -> Question {

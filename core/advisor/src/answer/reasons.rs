@@ -141,6 +141,11 @@ fn for_key(
     if grounds.size == Size::PossiblyLarge && lacks_other_reason {
         support.explanation += " The table may be large, so it is not copied.";
     }
+    if let Some(column) = &grounds.written_back_column {
+        support.explanation += &format!(
+            " Updates write back {column} with the whole row, and are assumed not to change it."
+        );
+    }
     if let Some(column) = &grounds.unchecked_column {
         support.doubt(&format!(
             "This assumes that {column} is always set, but the schema allows NULL."

@@ -10,8 +10,8 @@
 //! cost is a sum of named parts (`search::CostPart`). If the gap is 0.6 and the runner-up saves 0.2
 //! in one part, it would break even if that part counted four times as much.
 //!
-//! The gap can also be negative. The runner-up is then cheaper, but it ignores a pin, or it did
-//! worse in the simulation.
+//! The gap can also be negative. The runner-up is then cheaper, but it ignores a pin, or it
+//! overloads a server.
 //!
 //! The crate root defines *pin*.
 
@@ -91,7 +91,7 @@ pub(super) fn largest_excess(base: &Evaluation, other: &Evaluation) -> Option<Co
 }
 
 impl<'a> Contest<'a> {
-    /// The runner-up's extra cost. It is negative if a pin or the simulation overruled the model.
+    /// The runner-up's extra cost. It is negative if a pin or an overload overruled the model.
     fn gap(&self) -> f64 {
         self.runner_up.candidate.cost - self.winner.candidate.cost
     }
@@ -115,7 +115,9 @@ impl<'a> Contest<'a> {
     fn condition(&self) -> String {
         let (gap, options) = (self.gap(), &self.advisor.options);
         // A target that shards every table acts as a pin on each of them; see `search::choices`.
-        if !self.runner_up.evaluation.obeys_pins && options.pins.is_empty() {
+        let leaves_table_whole =
+            self.differences().iter().any(|difference| !difference.runner_up.placement.has_key());
+        if leaves_table_whole && !options.target.abilities().keeps_tables_whole {
             return format!("It cannot win, because {} shards every table.", options.target.name());
         }
         if gap < -EPSILON && !self.runner_up.evaluation.obeys_pins {
@@ -124,6 +126,10 @@ impl<'a> Contest<'a> {
         }
         if !self.runner_up.evaluation.obeys_pins {
             return "It cannot win, because it does not follow your pins.".into();
+        }
+        if self.runner_up.evaluation.overload.is_some() && self.winner.evaluation.overload.is_none()
+        {
+            return "It cannot win, because it would overload even the largest server.".into();
         }
         if gap <= EPSILON {
             return "The cost model cannot tell the two apart on this input.".into();

@@ -8,7 +8,7 @@
 //! A log may report the times of only some statements. The others may be just as slow, or the log
 //! may have timed only the slow ones. A definite verdict must hold in both cases.
 
-use super::{decimal, list, percent};
+use super::{decimal, list, overload, percent};
 use crate::Advisor;
 use crate::model::{Options, Table, Verdict};
 use crate::sizing::{BYTES_PER_GB, Load, PEAK_TO_AVERAGE, default_input};
@@ -19,6 +19,7 @@ use shardlab_capacity::{Plan, Remedy, format_bytes};
 /// A migration takes months, so it is time to prepare one if the load at the horizon could not grow
 /// by this factor without shards.
 const MIN_HEADROOM: f64 = 1.5;
+const NO_VIABLE_DESIGN: &str = "One server is not enough, but no viable design was found";
 
 /// The answer to the question whether to shard.
 struct Decision {
@@ -55,7 +56,9 @@ pub(super) fn verdict(advisor: &Advisor) -> Verdict {
     }
     sentences.extend(missing_input(&load).map(String::from));
     let summary = summary(advisor, &load, plan.as_ref(), should_shard);
-    Verdict { should_shard, headline, summary, explanation: sentences.join(" ") }
+    let obstacle = overload::explanation(advisor);
+    let headline = if obstacle.is_some() { NO_VIABLE_DESIGN.into() } else { headline };
+    Verdict { should_shard, headline, summary, obstacle, explanation: sentences.join(" ") }
 }
 
 /// The line below the headline. It warns if the design would not bear the load.
@@ -129,7 +132,13 @@ fn depends_on_untimed_calls(load: &Load, tables: &[Table]) -> Verdict {
     let mut sentences = Vec::from([observations(load, tables), summary.clone()]);
     sentences.extend(missing_input(load).map(String::from));
     let headline = "Whether to shard depends on the calls that have no execution time".into();
-    Verdict { should_shard: None, headline, summary, explanation: sentences.join(" ") }
+    Verdict {
+        should_shard: None,
+        headline,
+        summary,
+        obstacle: None,
+        explanation: sentences.join(" "),
+    }
 }
 
 fn months(count: f64) -> String {

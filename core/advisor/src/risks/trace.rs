@@ -14,8 +14,9 @@
 //!
 //! The crate's documentation defines shapes and accesses.
 
-use crate::access::{Access, Analysis, Binding, ColumnId, Operation, Shape};
-use crate::model::{Call, Input};
+use super::updates;
+use crate::access::{Access, Analysis, Binding, Operation, Shape};
+use crate::model::{Call, Input, Table};
 use alloc::{collections::BTreeMap, collections::BTreeSet, vec, vec::Vec};
 
 /// Nothing is concluded from fewer transactions.
@@ -45,6 +46,8 @@ pub(super) enum Trend {
 pub(super) struct ColumnTrace<'a> {
     /// Whether a statement changes the column.
     pub is_updated: bool,
+    /// Whether a statement assigns the column along with the rest of its row; see `updates`.
+    pub is_written_back: bool,
     /// The number of sampled transactions that use the column's table.
     table_transactions: usize,
     /// The first value that each transaction gives to the column, in log order.
@@ -62,6 +65,26 @@ struct Observation<'a> {
     value: &'a str,
 }
 
+/// Identifies a sampled transaction in two ways.
+#[derive(Clone, Copy)]
+struct TransactionId {
+    /// The position in the sample, which is in order of time.
+    position: usize,
+    /// The position that the transaction would have if the sample were sorted by content.
+    rank: usize,
+}
+
+/// The `TransactionId::rank` of each transaction.
+fn ranks_by_content(sample: &[Vec<Call>]) -> Vec<usize> {
+    let mut positions: Vec<usize> = (0..sample.len()).collect();
+    positions.sort_by_key(|&position| &sample[position]);
+    let mut ranks = vec![0; sample.len()];
+    for (rank, position) in positions.into_iter().enumerate() {
+        ranks[position] = rank;
+    }
+    ranks
+}
+
 /// Returns the trace of every column, indexed by table and column.
 pub(super) fn collect<'a>(input: &'a Input, analysis: &Analysis) -> Vec<Vec<ColumnTrace<'a>>> {
     let tables = input.schema.tables.iter();
@@ -72,7 +95,8 @@ pub(super) fn collect<'a>(input: &'a Input, analysis: &Analysis) -> Vec<Vec<Colu
     // each template, which says nothing about frequencies.
     let sample = if input.workload.is_traced { &input.workload.sample[..] } else { &[] };
     let mut calls_by_template: Vec<Vec<&Call>> = vec![Vec::new(); analysis.shapes.len()];
-    for (transaction, calls) in sample.iter().enumerate() {
+    for ((position, calls), rank) in sample.iter().enumerate().zip(ranks_by_content(sample)) {
+        let transaction = TransactionId { position, rank };
         let mut touched_tables = BTreeSet::new();
         for call in calls {
             let Some(Ok(shape)) = analysis.shapes.get(call.template) else { continue };
@@ -89,27 +113,32 @@ pub(super) fn collect<'a>(input: &'a Input, analysis: &Analysis) -> Vec<Vec<Colu
         }
     }
 
-    // Keyed pseudonyms would make even a serial column look unordered.
-    if input.workload.has_keyed_pseudonyms {
+    // Keyed pseudonyms or an unknown order would make even a serial column look unordered.
+    if input.workload.has_keyed_pseudonyms || input.workload.has_unknown_order {
         traces.iter_mut().flatten().for_each(|trace| trace.inserted.clear());
     }
-    mark_updated_columns(&mut traces, analysis, &calls_by_template);
+    mark_updated_columns(&mut traces, &input.schema.tables, analysis, &calls_by_template);
     traces
 }
 
-/// Marks the columns that some template changes. The templates show this even without a log, and
-/// the sampled calls only serve to rule out assignments that change nothing.
+/// Marks the columns that some template assigns. The templates show this even without a log, and
+/// the sampled calls only serve to tell whether an assignment changes anything.
 fn mark_updated_columns(
     traces: &mut [Vec<ColumnTrace<'_>>],
+    tables: &[Table],
     analysis: &Analysis,
     calls_by_template: &[Vec<&Call>],
 ) {
     for (shape, calls) in analysis.shapes.iter().zip(calls_by_template) {
         let Ok(shape) = shape else { continue };
         for access in &shape.accesses {
+            let is_whole_row = updates::assigns_whole_row(&tables[access.table], access);
             for &column in &access.updated {
-                if !keeps_value(shape, access, column, calls) {
-                    traces[access.table][column].is_updated = true;
+                let trace = &mut traces[access.table][column];
+                match updates::changes_value(shape, access, column, calls) {
+                    None if is_whole_row => trace.is_written_back = true,
+                    None | Some(true) => trace.is_updated = true,
+                    Some(false) => {}
                 }
             }
         }
@@ -119,7 +148,7 @@ fn mark_updated_columns(
 /// Adds the values that one access of a call gives to the traces of its table's `columns`.
 fn record<'a>(
     columns: &mut [ColumnTrace<'a>],
-    transaction: usize,
+    transaction: TransactionId,
     shape: &Shape,
     access: &Access,
     call: &'a Call,
@@ -128,7 +157,7 @@ fn record<'a>(
         let parameter = match &shape.classes[equality.class] {
             Binding::Parameter(position) => Some(position),
             // Lists are often sorted, so always taking the first element would be biased.
-            Binding::List(positions) => positions.get(transaction % positions.len().max(1)),
+            Binding::List(positions) => positions.get(transaction.rank % positions.len().max(1)),
             _ => None,
         };
         let Some(literal) = parameter.and_then(|&position| call.arguments.get(position)) else {
@@ -137,7 +166,8 @@ fn record<'a>(
         if literal.eq_ignore_ascii_case("null") {
             continue;
         }
-        let observation = Observation { transaction, value: literal.trim_matches('\'') };
+        let observation =
+            Observation { transaction: transaction.position, value: literal.trim_matches('\'') };
         let trace = &mut columns[equality.column];
         push_once_per_transaction(&mut trace.observations, observation);
         if access.operation == Operation::Insert {
@@ -150,20 +180,6 @@ fn push_once_per_transaction<'a>(observations: &mut Vec<Observation<'a>>, new: O
     if observations.last().is_none_or(|last| last.transaction != new.transaction) {
         observations.push(new);
     }
-}
-
-/// Whether an UPDATE has sampled `calls`, and assigns the column its old value in all of them. ORMs
-/// write back whole rows, and `SET a = $1 WHERE a = $2` with equal arguments changes nothing.
-fn keeps_value(shape: &Shape, access: &Access, column: usize, calls: &[&Call]) -> bool {
-    if access.operation != Operation::Update || calls.is_empty() {
-        return false;
-    }
-    let &Binding::Parameter(old) = shape.binding(access, column) else { return false };
-    // The assigned parameter is taken to be the first other one that belongs to the column.
-    let id = ColumnId { table: access.table, column };
-    let is_assigned = |&position: &usize| position != old && shape.parameters[position] == Some(id);
-    let Some(new) = (0..shape.parameters.len()).find(is_assigned) else { return false };
-    calls.iter().all(|call| call.arguments.get(new) == call.arguments.get(old))
 }
 
 /// Compares numbers by value, and everything else as text, which also orders ISO dates.

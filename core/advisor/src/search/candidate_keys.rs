@@ -13,7 +13,7 @@
 
 use super::distribution::Distribution;
 use super::domains::Domains;
-use super::profile::Profile;
+use super::profile::{Profile, is_unique};
 use super::{names, optional};
 use crate::access::{ColumnId, positions};
 use crate::model::{Kind, Pin};
@@ -50,7 +50,9 @@ pub(super) fn list(
 
     if profile.abilities().has_composite_keys {
         let leaders = best.iter().take(MAX_PAIR_LEADERS);
-        for &first in leaders.filter(|&&id| is_uneven(profile, id)) {
+        // A value of a unique column has one row, which no second column can divide.
+        let is_divisible = |id: ColumnId| !is_unique(definition, id.column);
+        for &first in leaders.filter(|&&id| is_uneven(profile, id) && is_divisible(id)) {
             // An entity can be subdivided by any column. A mere category, such as a status, adds
             // nothing to a column that spreads well by itself.
             let is_entity = baseline == Some(first.column) || domains.of(first).owner.is_some();

@@ -40,8 +40,17 @@ pub(super) struct Choice {
     /// The part of the cost that does not depend on the choices of other tables.
     pub cost: TableCost,
     pub obeys_pins: bool,
+    /// Whether `overload` has ruled out the choice, because no server could hold its fullest shard.
+    pub is_ruled_out: bool,
     /// Whether the table is copied, and its logged writes are taken for seeds and not charged.
     pub is_static_copy: bool,
+}
+
+impl Choice {
+    /// Whether the search may make this choice.
+    pub(super) fn is_allowed(&self) -> bool {
+        self.obeys_pins && !self.is_ruled_out
+    }
 }
 
 /// A possible global index.
@@ -71,6 +80,7 @@ pub(super) fn list(
         layout: TableLayout::Unsharded,
         cost: pricer.unsharded(table),
         obeys_pins: may_stay_whole && pins::admits(pin, Placement::Unsharded, &[]),
+        is_ruled_out: false,
         is_static_copy: false,
     }];
     let is_copyable =
@@ -83,6 +93,7 @@ pub(super) fn list(
             layout: TableLayout::Reference,
             cost: pricer.reference(table),
             obeys_pins: pins::admits(pin, Placement::Reference, &[]),
+            is_ruled_out: false,
             is_static_copy: pricer.is_presumed_static(table),
         });
     }
@@ -117,6 +128,7 @@ pub(super) fn list(
                 cost: pricer.sharded(table, key, indexes.len()),
                 indexes,
                 obeys_pins: is_key_allowed && are_indexes_allowed,
+                is_ruled_out: false,
                 is_static_copy: false,
             });
         }

@@ -165,6 +165,11 @@ impl<'a> CostModel<'a> {
         &self.choices[table][state[table]]
     }
 
+    /// Whether the search may make every choice of a design.
+    pub(super) fn is_allowed(&self, state: &[usize]) -> bool {
+        (0..state.len()).all(|table| self.choice(state, table).is_allowed())
+    }
+
     /// The shard key that a design gives a table; `None` if the table is not sharded.
     pub(super) fn key(&self, state: &[usize], table: usize) -> Option<&'a Key> {
         self.choice(state, table).key.map(|key| &self.space.keys[table][key])

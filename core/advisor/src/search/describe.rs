@@ -10,6 +10,7 @@ use super::cost::CostModel;
 use super::metrics::Mean;
 use super::ranking::Evaluation;
 use crate::model::{Candidate, Design, KeyCandidate, TableDesign};
+use crate::sizing::Load;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::{format, vec, vec::Vec};
@@ -25,7 +26,7 @@ pub(super) struct Description {
 }
 
 impl CostModel<'_> {
-    pub(super) fn describe(&self, state: &[usize]) -> Description {
+    pub(super) fn describe(&self, state: &[usize], load: &Load) -> Description {
         let planned: Vec<_> =
             self.statements.iter().map(|statement| self.plan(statement, state)).collect();
         let design = self.design(state);
@@ -48,6 +49,7 @@ impl CostModel<'_> {
             obeys_pins,
             grounds: self.grounds(state),
             large_tenant: self.large_tenant(state),
+            overload: self.overload(state, load),
         };
         Description { candidate, evaluation }
     }

@@ -10,8 +10,10 @@
 //!
 //! The parent module defines choices, states, groups and links.
 
+use super::choices::Choice;
 use super::cost::{CostModel, State};
 use super::optional;
+use super::profile::is_unique;
 use super::ranking::{Grounds, KeyUse, Rival};
 use super::space::Key;
 use super::writes::has_doubtful_write_share;
@@ -45,6 +47,8 @@ impl CostModel<'_> {
                 data_share: self.space.data_shares[table],
                 key_use: key.and_then(|key| self.key_use(state, table, key)),
                 always_searched: self.always_searched(table),
+                never_searched: self.never_searched(table),
+                written_back_column: key.and_then(|key| self.written_back_column(table, key)),
                 relation: relations[table],
                 unchecked_column: key.and_then(|key| self.unchecked_column(table, key)),
                 blocked_reference: self.blocked_reference(table).filter(|_| !is_pinned),
@@ -127,6 +131,21 @@ impl CostModel<'_> {
         columns.map(|id| profile.column(id).name.clone()).collect()
     }
 
+    fn never_searched(&self, table: usize) -> Vec<String> {
+        let profile = &self.space.profile;
+        let is_searched = profile.usage[table].searches > 0.0;
+        let is_unused = |&id: &ColumnId| is_searched && profile.column_usage(id).filters == 0.0;
+        let columns = profile.column_ids(table).filter(is_unused);
+        columns.map(|id| profile.column(id).name.clone()).collect()
+    }
+
+    fn written_back_column(&self, table: usize, key: &Key) -> Option<String> {
+        let profile = &self.space.profile;
+        let mut columns = self.routing_columns(table, key).into_iter();
+        let id = columns.find(|id| profile.risks[table][id.column].is_written_back)?;
+        Some(profile.column(id).name.clone())
+    }
+
     fn unchecked_column(&self, table: usize, key: &Key) -> Option<String> {
         let mut columns =
             self.routing_columns(table, key).into_iter().map(|id| self.space.profile.column(id));
@@ -185,7 +204,10 @@ impl CostModel<'_> {
         let mut limit = self.local_cost(state, table, f64::INFINITY) + margin;
         let mut rival: Option<(Placement, Option<usize>)> = None;
         for (position, choice) in self.choices[table].iter().enumerate() {
-            if choice.key == chosen_key || !choice.obeys_pins {
+            if choice.key == chosen_key
+                || !choice.is_allowed()
+                || self.extends_unique_key(table, choice, chosen_key)
+            {
                 continue;
             }
             state[table] = position;
@@ -198,6 +220,16 @@ impl CostModel<'_> {
         let (placement, key) = rival?;
         let key = key.map(|key| self.space.keys[table][key].names.clone()).unwrap_or_default();
         Some(Rival { placement, key })
+    }
+
+    /// Whether a choice only adds a column to a unique key. It then spreads the rows no better, and
+    /// no fact about the application could make it win.
+    fn extends_unique_key(&self, table: usize, choice: &Choice, key: Option<usize>) -> bool {
+        let (Some(key), Some(other)) = (key, choice.key) else { return false };
+        let keys = &self.space.keys[table];
+        let [column] = keys[key].columns[..] else { return false };
+        is_unique(&self.space.profile.tables[table], column)
+            && keys[other].columns.contains(&column)
     }
 }
 

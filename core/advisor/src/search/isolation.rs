@@ -27,16 +27,21 @@ const MIN_FILL_TO_OFFER: f64 = 0.5;
 const MAX_REMAINING_LOAD: f64 = 2.0 / 3.0;
 
 impl Space<'_> {
-    /// The share of a table's rows or calls that belongs to the key's largest tenant, if that
-    /// tenant is large enough to unbalance the shards and the target could isolate it.
-    fn large_tenant_share(&self, key: &Key) -> Option<f64> {
+    /// The share of a table's rows or calls that belongs to the key's largest value, if that value
+    /// is large enough to unbalance the shards.
+    pub(super) fn hot_value_share(&self, key: &Key) -> Option<f64> {
         let risk = &self.profile.risks[key.origin.table][key.origin.column];
         let excess = key.distribution.excess_rows.max(key.distribution.excess_calls);
         let is_large = excess > HARMLESS_EXCESS / self.profile.shards();
-        let is_tenant = key.names.len() == 1 && !key.is_optional && self.is_entity(key);
         let share =
             risk.largest_row_share.into_iter().chain(risk.largest_call_share).reduce(f64::max);
-        share.filter(|_| is_large && is_tenant && self.profile.abilities().isolates_tenants)
+        share.filter(|_| is_large && key.names.len() == 1)
+    }
+
+    /// Like `hot_value_share`, but only if the value is a tenant that the target could isolate.
+    fn large_tenant_share(&self, key: &Key) -> Option<f64> {
+        let is_tenant = !key.is_optional && self.is_entity(key);
+        self.hot_value_share(key).filter(|_| is_tenant && self.profile.abilities().isolates_tenants)
     }
 
     /// Whether the key has a large tenant that is known to fit on one server.
@@ -88,6 +93,7 @@ impl CostModel<'_> {
         let min_fill = if fits { MIN_FILL_TO_ISOLATE } else { MIN_FILL_TO_OFFER };
         let is_large = relief.tenant_share * space.profile.shards() > min_fill;
         let helps = relief.busiest_after <= MAX_REMAINING_LOAD * relief.busiest_before;
-        (is_large && helps).then_some(LargeTenant { table, table_share, relief })
+        let load_share = self.tenant_load(state, table);
+        (is_large && helps).then_some(LargeTenant { table, table_share, load_share, relief })
     }
 }

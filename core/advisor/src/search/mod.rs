@@ -13,8 +13,9 @@
 //! - `cost` defines the objective. `statements`, `routing`, `repair` and `fanout` price the
 //!   statements, `transactions` the transactions, and `table_cost` each table, with
 //!   `reference_cost`, `distribution`, `hazards` and `weights`.
-//! - `optimize` searches, and `isolation` adds a design for a large tenant. `describe`, `metrics`
-//!   and `grounds` turn the results into a `ranking`.
+//! - `optimize` searches, `overload` checks that a server can hold each shard, and `isolation` adds
+//!   a design for a large tenant. `describe`, `metrics` and `grounds` turn the results into a
+//!   `ranking`.
 //!
 //! `rank` runs these stages. Statements are routed as the target would route them, and only
 //! placements that the target offers are tried, so two targets may get different designs.
@@ -60,6 +61,7 @@ mod metrics;
 mod names;
 mod optimize;
 mod optional;
+mod overload;
 mod pins;
 mod profile;
 mod ranking;
@@ -78,8 +80,9 @@ mod weights;
 mod writes;
 
 use crate::access::Analysis;
-use crate::model::{Candidate, Input, Options};
-use crate::sizing::Outlook;
+use crate::model::{Input, Options};
+use crate::sizing::Load;
+pub use crate::sizing::LoadShare;
 use alloc::string::String;
 use cost::CostModel;
 use describe::{Description, Namer};
@@ -87,7 +90,8 @@ pub use fanout::cross_shard_probability;
 pub(crate) use names::is_migration_history;
 use profile::Profile;
 pub use ranking::{
-    CostPart, Evaluation, Grounds, KeyUse, LargeTenant, Measure, PricedPlan, Ranking, Relief, Rival,
+    CostPart, Evaluation, Grounds, KeyUse, LargeTenant, Measure, Overload, PricedPlan, Ranking,
+    Relief, Rival,
 };
 pub use size::Size;
 use space::Space;
@@ -98,13 +102,13 @@ pub(crate) fn rank(
     input: &Input,
     analysis: &Analysis,
     options: &Options,
-    outlook: Outlook,
+    load: &Load,
 ) -> Result<Ranking, String> {
     let pins = pins::validate(&input.schema.tables, options)?;
-    let space = Space::new(Profile::new(input, analysis, options, outlook), pins);
-    let model = CostModel::new(&space)?;
+    let space = Space::new(Profile::new(input, analysis, options, load.outlook()), pins);
+    let mut model = CostModel::new(&space)?;
     let baseline = model.baseline();
-    let mut states = model.finalists();
+    let mut states = model.viable_finalists(load);
     if states.iter().all(|state| model.large_tenant(state).is_none()) {
         states.extend(model.isolating_design(&states[0]));
     }
@@ -115,14 +119,19 @@ pub(crate) fn rank(
     let mut ranking = Ranking::default();
     let mut namer = Namer::default();
     for state in &states {
-        let Description { mut candidate, evaluation } = model.describe(state);
+        let Description { mut candidate, evaluation } = model.describe(state, load);
         candidate.is_baseline = *state == baseline;
         if evaluation.large_tenant.is_some() {
             candidate.name += ", largest tenant isolated";
         }
         candidate.name = namer.unique(&model.distinctive_name(&candidate, &ranking.candidates));
-        let position = if evaluation.obeys_pins {
-            position_by_cost(&ranking.candidates, candidate.cost)
+        let is_best_viable =
+            ranking.evaluations.first().is_some_and(|best| best.overload.is_none());
+        if is_best_viable && evaluation.overload.is_some() {
+            candidate.name += " (not viable)";
+        }
+        let position = if model.is_allowed(state) {
+            position_by_cost(&ranking, candidate.cost, &evaluation)
         } else {
             ranking.candidates.len()
         };
@@ -135,7 +144,11 @@ pub(crate) fn rank(
 }
 
 /// The position at which a design of this cost belongs. The finalists arrive in order, so only the
-/// designs that were added to them can move up.
-fn position_by_cost(ranked: &[Candidate], cost: f64) -> usize {
-    ranked.iter().position(|candidate| candidate.cost > cost).unwrap_or(ranked.len())
+/// designs that were added to them can move up, and never past a viable one unless they are viable.
+fn position_by_cost(ranking: &Ranking, cost: f64, evaluation: &Evaluation) -> usize {
+    let mut ranked = ranking.candidates.iter().zip(&ranking.evaluations);
+    let overtaken = ranked.position(|(other, other_evaluation)| {
+        other.cost > cost && (evaluation.overload.is_none() || other_evaluation.overload.is_some())
+    });
+    overtaken.unwrap_or(ranking.candidates.len())
 }

@@ -112,7 +112,7 @@ impl CostModel<'_> {
             tables.map(|table| self.cheapest(table, |_| true).unwrap_or(0)).collect();
         let mut baseline = self.baseline();
         for (table, choice) in baseline.iter_mut().enumerate() {
-            if !self.choices[table][*choice].obeys_pins {
+            if !self.choices[table][*choice].is_allowed() {
                 *choice = greedy[table];
             }
         }
@@ -125,7 +125,7 @@ impl CostModel<'_> {
         let choices = &self.choices[table];
         let own_cost = |position: usize| choices[position].cost.total();
         (0..choices.len())
-            .filter(|&position| choices[position].obeys_pins && is_eligible(&choices[position]))
+            .filter(|&position| choices[position].is_allowed() && is_eligible(&choices[position]))
             .min_by(|&left, &right| own_cost(left).total_cmp(&own_cost(right)))
     }
 
@@ -212,7 +212,7 @@ impl CostModel<'_> {
         let mut lowest_cost = self.local_cost(state, table, f64::INFINITY);
         for (position, choice) in self.choices[table].iter().enumerate() {
             let leaves_held_group = is_held && self.group_of(table, choice) != held_group;
-            if position == current || !choice.obeys_pins || leaves_held_group {
+            if position == current || !choice.is_allowed() || leaves_held_group {
                 continue;
             }
             // The choice is tried in place, which avoids copying the state.

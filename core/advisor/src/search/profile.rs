@@ -21,7 +21,6 @@ use crate::sizing::Outlook;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::{vec, vec::Vec};
-use shardlab_base::hash::mix;
 use shardlab_routing::Abilities;
 
 /// The sample is thinned to about this many transactions and calls, whichever limit is stricter.
@@ -68,7 +67,8 @@ pub(super) struct Usage {
 pub(super) struct ColumnUsage {
     /// The part of the table's calls that equates the column with values or joins on it.
     pub filters: f64,
-    /// The calls that may change the column. These are not divided among the accesses.
+    /// The calls that assign the column, other than with its whole row. These are not divided among
+    /// the accesses.
     pub updates: f64,
 }
 
@@ -159,8 +159,10 @@ impl<'a> Profile<'a> {
                     usage.columns[equality.column].filters += calls_per_access;
                 }
             }
-            for &column in &access.updated {
-                usage.columns[column].updates += calls;
+            if !risks::assigns_whole_row(&self.tables[access.table], access) {
+                for &column in &access.updated {
+                    usage.columns[column].updates += calls;
+                }
             }
         }
     }
@@ -237,19 +239,20 @@ impl<'a> Profile<'a> {
     }
 }
 
-/// Keeps a pseudorandom subset of the transactions, of about the size that the limits allow.
+/// Keeps a subset of the transactions, of about the size that the limits allow.
 fn thin_sample(transactions: &[Vec<Call>]) -> Vec<&[Call]> {
     let calls: usize = transactions.iter().map(Vec::len).sum();
     let keep_one_in =
         transactions.len().div_ceil(MAX_TRANSACTIONS).max(calls.div_ceil(MAX_SAMPLED_CALLS));
-    let mut kept = Vec::new();
-    for (position, transaction) in transactions.iter().enumerate() {
-        // The position is hashed, because a fixed stride could fall in step with a periodic log.
-        if mix(position as u64).is_multiple_of(keep_one_in as u64) {
-            kept.push(transaction.as_slice());
-        }
-    }
-    kept
+    systematic_sample(transactions.iter().map(Vec::as_slice).collect(), keep_one_in)
+}
+
+/// Sorts the items and keeps one in every `stride`. The result does not depend on their order, and
+/// cannot fall in step with a periodic log. Similar items are neighbors after sorting, so each kind
+/// also gets its share more exactly than in a random sample.
+pub(super) fn systematic_sample<T: Ord>(mut items: Vec<T>, stride: usize) -> Vec<T> {
+    items.sort_unstable();
+    items.into_iter().step_by(stride.max(1)).collect()
 }
 
 /// Lists the relations under their child tables. A self-reference is left out, because it says

@@ -6,12 +6,14 @@
 
 use super::size::Size;
 use crate::model::{Candidate, Evidence, KeyCandidate, Placement, Route};
+use crate::sizing::LoadShare;
 use alloc::{string::String, vec::Vec};
 
 /// The designs that the search recommends, and the keys that it considered.
 #[derive(Clone, Debug, Default)]
 pub struct Ranking {
-    /// The finalists, best first. The first obeys the pins.
+    /// The finalists, best first. The first obeys the pins, and has an overload only if the search
+    /// found no viable design.
     pub candidates: Vec<Candidate>,
     /// One for each candidate, in the same order.
     pub evaluations: Vec<Evaluation>,
@@ -32,6 +34,19 @@ pub struct Evaluation {
     pub grounds: Vec<Grounds>,
     /// The tenant that the design would give a server of its own.
     pub large_tenant: Option<LargeTenant>,
+    /// The reason why even the largest servers could not run the design, if the input shows one.
+    pub overload: Option<Overload>,
+}
+
+/// A load that a design puts on one shard, and that is too much for the largest server.
+#[derive(Clone, Copy, Debug)]
+pub enum Overload {
+    /// Even an equal share of the load is too much, because there are too few shards.
+    EvenShare,
+    /// The reference tables and the unsharded ones, which have this share of the data.
+    WholeTables { data_share: f64 },
+    /// The largest tenant of the co-location group to which `table` belongs.
+    Tenant { table: usize, share: LoadShare },
 }
 
 /// The facts on which one table's placement rests.
@@ -51,6 +66,10 @@ pub struct Grounds {
     pub key_use: Option<KeyUse>,
     /// The columns by which nearly all searches of the table filter or join.
     pub always_searched: Vec<String>,
+    /// The columns by which no search filters or joins; empty if no statement searches the table.
+    pub never_searched: Vec<String>,
+    /// A column that the key depends on, and that statements assign along with the whole row.
+    pub written_back_column: Option<String>,
     /// The strongest relation between this table and another one of its co-location group.
     pub relation: Option<Evidence>,
     /// A nullable column that the key depends on, and of which no statistics show the NULLs.
@@ -88,8 +107,10 @@ pub struct Rival {
 pub struct LargeTenant {
     /// The position of the most important table in which the tenant is large.
     pub table: usize,
-    /// The tenant's share of that table's rows or calls, by which its server is sized.
+    /// The tenant's share of that table's rows or calls.
     pub table_share: f64,
+    /// The tenant's estimated share of the whole database, by which its server is sized.
+    pub load_share: LoadShare,
     pub relief: Relief,
 }
 

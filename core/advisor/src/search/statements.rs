@@ -12,7 +12,7 @@
 //! documentation defines shapes, accesses and classes.
 
 use super::fanout::Fanout;
-use super::profile::{UnderstoodTemplate, is_unique};
+use super::profile::{UnderstoodTemplate, is_unique, systematic_sample};
 use super::space::{Key, Space};
 use crate::access::{Access, Binding, ColumnId, Operation, Shape};
 use crate::model::{Call, Kind, Workload};
@@ -79,17 +79,19 @@ pub(super) fn compile<'a>(space: &Space<'a>) -> Vec<Statement<'a>> {
     statements
 }
 
-/// The first few sampled calls of each template.
+/// A few sampled calls of each template.
 fn examples_by_template(workload: &Workload) -> Vec<Vec<&Call>> {
-    let mut examples: Vec<Vec<&Call>> = vec![Vec::new(); workload.templates.len()];
+    let mut calls_by_template: Vec<Vec<&Call>> = vec![Vec::new(); workload.templates.len()];
     for call in workload.sample.iter().flatten() {
-        if let Some(calls) = examples.get_mut(call.template)
-            && calls.len() < MAX_EXAMPLES
-        {
+        if let Some(calls) = calls_by_template.get_mut(call.template) {
             calls.push(call);
         }
     }
-    examples
+    let examples = calls_by_template.into_iter().map(|calls| {
+        let stride = calls.len().div_ceil(MAX_EXAMPLES);
+        systematic_sample(calls, stride)
+    });
+    examples.collect()
 }
 
 /// Computes the `Routing` of one access for any candidate key of its table.

@@ -19,6 +19,7 @@
 
 use super::distribution::hash_imbalance;
 use super::names;
+use super::profile::is_unique;
 use super::roles::Role;
 use super::space::{Key, Space};
 use super::weights;
@@ -167,12 +168,24 @@ impl<'a> Pricer<'a> {
         let hot_value =
             |excess: f64| profile.scatter_cost() * (excess - harmless).clamp(0.0, limit);
         let few_values = self.imbalance_of_few_values(key);
-        let (excess_rows, excess_calls) =
-            (key.distribution.excess_rows, key.distribution.excess_calls);
+        let excess_rows = key.distribution.excess_rows;
+        let excess_calls = key.distribution.excess_calls.max(self.hot_row_excess(table));
         let call_skew = hot_value(excess_rows.max(excess_calls)) + few_values;
         let data_skew = hot_value(excess_rows) + few_values;
         profile.weight(table) * call_skew
             + DATA_SKEW_WEIGHT * self.space.data_shares[table] * data_skew
+    }
+
+    /// The excess calls of the table's busiest row, as shown by a hot value of a unique column.
+    ///
+    /// That row is on one shard under every key. Without this floor, a key that no statement gives
+    /// would seem to spread the calls evenly, only because the log shows none of its values.
+    fn hot_row_excess(&self, table: usize) -> f64 {
+        let profile = &self.space.profile;
+        let identifiers = self.space.keys[table].iter().filter(
+            |key| matches!(key.columns[..], [column] if is_unique(&profile.tables[table], column)),
+        );
+        identifiers.map(|key| key.distribution.excess_calls).fold(0.0, f64::max)
     }
 
     /// The imbalance from hashing a limited number of equally large values; zero if that number is

@@ -41,6 +41,16 @@ impl Calls {
         }
     }
 
+    /// A `share` of these calls, which are as slow as the others.
+    pub(super) fn part(self, share: f64) -> Self {
+        Self {
+            count: self.count * share,
+            timed_count: self.timed_count * share,
+            milliseconds: self.milliseconds * share,
+            ..self
+        }
+    }
+
     /// Whether `capacity` applies the mean time of slow calls to others that have no time.
     pub(crate) fn is_extrapolated(&self) -> bool {
         self.timed_count < self.count && self.capacity(DEFAULT_CORES) < self.default_capacity

@@ -51,6 +51,22 @@ pub(crate) struct Load {
     pub writes: Calls,
 }
 
+/// A part of the database's load. The data and the traffic are counted apart, because a tenant may
+/// have many of the calls but few of the bytes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LoadShare {
+    pub data: f64,
+    pub traffic: f64,
+}
+
+impl LoadShare {
+    /// The load of the hashed shard that holds this part, and its even share of the rest.
+    pub(crate) fn with_rest_spread(self, shards: usize) -> Self {
+        let on_shard = |share: f64| share + (1.0 - share) / shards as f64;
+        Self { data: on_shard(self.data), traffic: on_shard(self.traffic) }
+    }
+}
+
 /// The conclusions about the load that affect the search.
 #[derive(Clone, Copy)]
 pub(crate) struct Outlook {
@@ -101,6 +117,22 @@ impl Load {
             writes: self.writes.with_default_times(),
             ..*self
         }
+    }
+
+    /// The load that remains of this one if only `share` of it counts.
+    pub(crate) fn part(&self, share: LoadShare) -> Self {
+        Self {
+            bytes: self.bytes.map(|bytes| bytes * share.data),
+            reads: self.reads.part(share.traffic),
+            writes: self.writes.part(share.traffic),
+            ..*self
+        }
+    }
+
+    /// Whether `multiple` times a `share` of this load is certainly too much for the largest
+    /// server. Unknown quantities count as zero, and calls without a time as ordinary ones.
+    pub(crate) fn overloads_server(&self, share: LoadShare, multiple: f64) -> bool {
+        self.with_default_times().part(share).needs_shards(multiple)
     }
 
     /// The size of the whole database, if every table has a size.

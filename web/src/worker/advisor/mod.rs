@@ -11,7 +11,7 @@ pub(super) mod share;
 use std::collections::BTreeMap;
 
 use shardlab::session::encode_link;
-use shardlab_advisor::export::{export, report};
+use shardlab_advisor::export::{export_recommendation, report};
 use shardlab_advisor::model::{ExportFile, Input, Options, Report, Schema};
 use shardlab_advisor::{Advisor, SavedDesign, simulate};
 use shardlab_advisor_page::protocol::{
@@ -80,7 +80,7 @@ fn decode_input(bytes: &Bytes) -> Result<Input, String> {
 /// in which the number of shards may still be open.
 fn answer(advisor: &Advisor, report: &Report, requested: &Options) -> Answer {
     let best = &report.candidates[0];
-    let mut export = export(&advisor.input.schema, &best.design, &advisor.options);
+    let mut export = export_recommendation(&advisor.input.schema, report);
     export.files.extend([
         ExportFile { name: "report.html".into(), text: report::html(report) },
         SavedDesign::new(advisor, &best.design).to_file(),

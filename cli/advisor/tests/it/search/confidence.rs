@@ -134,3 +134,18 @@ fn a_suggested_pin_tells_a_column_from_a_placement() {
         key_counts.flat_map(|calls| advise(input(schema, &calls)).report().questions);
     assert!(questions.any(|asked| asked.consequence.contains("pin `payments=reference,`")));
 }
+
+#[test]
+fn no_question_compares_two_keys_that_no_search_uses() {
+    let schema = "
+        create table lefts (id int primary key);
+        create table rights (id int primary key);
+        create table pairs (left_id int not null references lefts,
+            right_id int not null references rights, weight int);";
+    let asks_for_key = |statements: &[(u64, &str)]| {
+        let questions = advise(input(schema, statements)).report().questions;
+        questions.iter().any(|asked| asked.question.contains("requests reach pairs"))
+    };
+    assert!(asks_for_key(&[]));
+    assert!(!asks_for_key(&[(100, "select * from pairs where weight > $1")]));
+}

@@ -174,7 +174,7 @@ fn the_shard_that_receives_the_tenant_is_sized_before_the_migration() {
         let advisor = Advisor::new(invoicing(45), options).unwrap();
         // The shard gets 45 % of 21 TB and a sixth of the rest, and a server may hold 5.6 TB.
         let explanation = advisor.report().isolation.unwrap().explanation;
-        for part in ["or 11.4 TB today", "3 times as large as the others from the start"] {
+        for part in ["stores 11.4 TB today", "3 times as large as the others from the start"] {
             assert!(explanation.contains(part), "{explanation}");
         }
         let files = export(&advisor.input.schema, best(&advisor), &advisor.options).files;

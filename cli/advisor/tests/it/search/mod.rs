@@ -11,6 +11,8 @@ mod safety;
 mod scale;
 mod seeds;
 mod targets;
+mod viability;
+mod whole_rows;
 
 use shardlab_advisor::model::{Design, Input, Options, Placement, Template};
 use shardlab_advisor::{

@@ -1,9 +1,11 @@
-//! The report must not depend on the order of tables, columns, constraints, statements or files.
+//! The report must not depend on the order of tables, columns, constraints, statements,
+//! transactions, rows or files.
 
 use super::applications::SAAS;
 use super::large_tenant::invoicing;
 use super::safety::{MARKET, MARKET_CALLS, WIKI, forum};
 use super::{advise, corpus, input};
+use serde_json::json;
 use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::{Input, Report};
 use shardlab_base::hash::mix;
@@ -113,6 +115,104 @@ fn permuted_files_give_the_same_report() {
         shuffle(&mut texts, seed);
         assert_same_report(&read(&texts), &expected, &format!("seed {seed}"));
     }
+}
+
+const SHOP: &str = "
+    create table shops (id int primary key, name text);
+    create table orders (id int primary key, shop_id int not null references shops, total int);";
+
+/// The statements of a transaction. Many are equal, and one shop has a third of them.
+fn shop_transaction(number: u64) -> Vec<String> {
+    let shop = if mix(number).is_multiple_of(3) { 1 } else { mix(number) % 200 };
+    let other = mix(number + 1) % 5;
+    match number % 4 {
+        0 => vec![format!("select * from shops where id = {shop}")],
+        1 => vec![format!("select * from orders where shop_id in ({shop}, {other})")],
+        2 => vec![format!("insert into orders (id, shop_id, total) values ({number}, {shop}, 1)")],
+        _ => vec![
+            format!("select * from orders where shop_id = {shop}"),
+            format!("update shops set name = 'x' where id = {other}"),
+        ],
+    }
+}
+
+fn as_script(numbers: &[u64]) -> String {
+    let block =
+        |&number: &u64| format!("begin;\n{};\ncommit;\n", shop_transaction(number).join(";\n"));
+    numbers.iter().map(block).collect()
+}
+
+/// A recording in which each transaction keeps its time, which it shares with two others.
+fn as_recording(numbers: &[u64]) -> String {
+    let mut lines = vec![json!({"shardlab_recording": {"version": 1, "pseudonyms": false}})];
+    for &number in numbers {
+        let time = format!("2025-01-01T00:00:00.{:06}Z", number / 3);
+        lines.extend(shop_transaction(number).into_iter().map(|sql| {
+            json!({"call": {
+                "time": time, "session": 1, "transaction": number, "sql": sql, "arguments": []
+            }})
+        }));
+    }
+    lines.iter().map(|line| line.to_string() + "\n").collect()
+}
+
+/// The whole report, including the simulation, for the shop's schema and further files.
+fn simulated_report(texts: &[&str]) -> Report {
+    let texts = [SHOP].into_iter().chain(texts.iter().copied());
+    let files = texts.map(|text| InMemoryFile { name: "file", bytes: text.as_bytes() });
+    let mut advisor = advise(read_all(&files.collect::<Vec<_>>()).unwrap());
+    advisor.simulate_next();
+    advisor.report()
+}
+
+#[test]
+fn permuted_transactions_give_the_same_report() {
+    // The shorter log is only thinned for the search, and the longer one is also sampled when read.
+    for length in [3000, 12_000] {
+        for format in [as_script, as_recording] {
+            let mut numbers: Vec<u64> = (0..length).collect();
+            let expected = simulated_report(&[&format(&numbers)]);
+            assert!(expected.candidates[0].estimated.cross_shard_share > Some(0.1));
+            for seed in 0..2 {
+                shuffle(&mut numbers, seed);
+                let found = simulated_report(&[&format(&numbers)]);
+                assert_same_report(&found, &expected, &format!("{length} transactions"));
+            }
+        }
+    }
+}
+
+#[test]
+fn only_timestamps_show_that_values_rise() {
+    let is_rising = |schema: &str, log: &str| {
+        let files = [schema, log].map(|text| InMemoryFile { name: "file", bytes: text.as_bytes() });
+        let keys = report(read_all(&files).unwrap()).columns;
+        let id = keys.iter().find(|key| key.table == "orders" && key.key == ["id"]).unwrap();
+        id.risks.iter().any(|risk| risk == "monotonic")
+    };
+    let mut numbers: Vec<u64> = (0..400).collect();
+    shuffle(&mut numbers, 0);
+    assert!(is_rising(SHOP, &as_recording(&numbers)));
+    // A script has no times, so the column's definition decides.
+    assert!(!is_rising(SHOP, &as_script(&numbers)));
+    assert!(is_rising(&SHOP.replace("(id int", "(id serial"), &as_script(&numbers)));
+}
+
+#[test]
+fn permuted_rows_give_the_same_statistics() {
+    let common_values = |numbers: &[u64]| {
+        let rows = numbers.iter().map(|number| format!("{number},{},1\n", mix(*number) % 50));
+        let csv: String = ["id,shop_id,total\n".into()].into_iter().chain(rows).collect();
+        let files = [SHOP, &csv].map(|text| InMemoryFile { name: "file", bytes: text.as_bytes() });
+        let input = read_all(&files).unwrap();
+        let stats = input.schema.table("orders").unwrap().columns[1].stats.clone().unwrap();
+        assert!(!stats.common_values.is_empty());
+        stats.common_values
+    };
+    let mut numbers: Vec<u64> = (0..30_000).collect();
+    let expected = common_values(&numbers);
+    shuffle(&mut numbers, 0);
+    assert_eq!(common_values(&numbers), expected);
 }
 
 #[test]

@@ -94,3 +94,12 @@ fn the_throughput_of_a_design_that_isolates_a_tenant_assumes_the_move() {
     // With the tenant, its shard would saturate at about twice the rate of one server.
     assert!(recommended.estimated.saturation_throughput > Some(7.0));
 }
+
+#[test]
+fn a_pin_is_not_blamed_for_a_table_that_the_target_must_shard() {
+    let schema = "create table a (id int primary key); create table logs (user_id int, line text);";
+    let pin = Pin { table: "a".into(), key: Some(vec!["id".into()]), ..Pin::default() };
+    let options = Options { target: Target::Cassandra, pins: vec![pin], ..Options::default() };
+    let reversal = Advisor::new(input(schema, &[]), options).unwrap().report().reversal;
+    assert!(reversal.ends_with("because Cassandra shards every table."), "{reversal}");
+}

@@ -49,16 +49,21 @@ fn remark(text: &str) -> Finding {
 }
 
 fn verdict(verdict: &Verdict) -> Section {
-    let blocks = vec![
-        Block::Paragraph(verdict.summary.clone()),
-        Block::Aside { title: "Figures and assumptions", text: verdict.explanation.clone() },
-    ];
+    let mut blocks = vec![Block::Paragraph(verdict.summary.clone())];
+    blocks.extend(verdict.obstacle.clone().map(Block::Paragraph));
+    blocks
+        .push(Block::Aside { title: "Figures and assumptions", text: verdict.explanation.clone() });
     Section::new("verdict", ReportPart::Overview, verdict.headline.clone(), blocks)
 }
 
 fn design(report: &Report, best: &Candidate) -> Section {
-    let condition =
-        if report.verdict.should_shard == Some(true) { "The design" } else { "If you shard" };
+    let condition = if report.verdict.obstacle.is_some() {
+        "The closest design, which is not viable"
+    } else if report.verdict.should_shard == Some(true) {
+        "The design"
+    } else {
+        "If you shard"
+    };
     let blocks = vec![
         Block::Diagram(diagram::groups(report, &best.design)),
         Block::Paragraph(confidence::tally(&report.reasons)),

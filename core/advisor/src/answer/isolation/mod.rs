@@ -10,6 +10,7 @@
 
 mod postgres;
 
+use super::overload::describe_share;
 use super::verdict::missing_input;
 use super::{decimal, percent};
 use crate::Advisor;
@@ -80,24 +81,25 @@ fn gain(placed: &TableDesign, relief: Relief, shards: usize) -> String {
 
 /// Says whether one server can hold the tenant at the planning horizon.
 fn fit(load: &Load, tenant: &LargeTenant, table: &str) -> String {
-    let multiple = load.assumptions.growth * tenant.table_share;
-    let premise = format!(
-        "Its share of {table} alone is {}. With as much of all data and traffic",
-        percent(tenant.table_share)
+    let (own_load, growth) = (load.part(tenant.load_share), load.assumptions.growth);
+    let size = format!(
+        "Its share of {table} alone is {}. Over all tables with its key, it has {}.",
+        percent(tenant.table_share),
+        describe_share(tenant.load_share)
     );
     if load.is_known()
-        && let Some(server) = server_for(load, multiple)
+        && let Some(server) = server_for(&own_load, growth)
     {
-        return format!("{premise}, the tenant needs {server} at the planning horizon.");
+        return format!("{size} The tenant thus needs {server} at the planning horizon.");
     }
-    match missing_input(load).filter(|_| !load.needs_shards(multiple)) {
+    match missing_input(load).filter(|_| !own_load.needs_shards(growth)) {
         Some(request) => format!(
             "This works only if one server can hold the tenant, which the input does not show, so \
              the ranking does not count on it. {request}"
         ),
         None => format!(
-            "{premise}, however, the tenant outgrows the largest server by the planning horizon. \
-             Isolation then only protects the others, and the tenant itself needs a finer key."
+            "{size} The tenant thus outgrows the largest server by the planning horizon. Isolation \
+             then only protects the others, and the tenant itself needs a finer key."
         ),
     }
 }
@@ -114,20 +116,22 @@ fn server_for(load: &Load, multiple: f64) -> Option<String> {
 
 /// Sizes the hashed shard that holds the tenant, and its part of the others, until the move.
 fn before_the_move(load: &Load, tenant: &LargeTenant, shards: usize) -> String {
-    let share = tenant.table_share + (1.0 - tenant.table_share) / shards as f64;
-    let size = load.complete_bytes().map(|bytes| format_bytes(bytes * share));
-    let need = match server_for(load, share) {
-        None => "Even the largest server cannot bear that, so do not migrate to this design".into(),
+    let share = tenant.load_share.with_rest_spread(shards);
+    let size = load.complete_bytes().map(|bytes| format_bytes(bytes * share.data));
+    let need = match server_for(&load.part(share), 1.0) {
+        None if load.overloads_server(share, 1.0) => {
+            "Even the largest server cannot bear that, so do not migrate to this design".into()
+        }
         Some(server) if load.is_known() => {
             format!("That shard needs {server} from the start, and more if the move is put off")
         }
-        Some(_) => String::from("That shard needs a server that can bear this from the start"),
+        _ => String::from("That shard needs a server that can bear this from the start"),
     };
     format!(
         "Plan for the tenant before the migration, which copies it to one of the shared shards. \
-         That one then has about {} of the load{}. {need}.",
-        percent(share),
-        size.map(|size| format!(", or {size} today")).unwrap_or_default()
+         That one then has {}{}. {need}.",
+        describe_share(share),
+        size.map(|size| format!(", and stores {size} today")).unwrap_or_default()
     )
 }
 
