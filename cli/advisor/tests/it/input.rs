@@ -109,7 +109,7 @@ fn every_log_format_separates_interleaved_transactions() {
     for format in formats {
         let log: String = entries.iter().map(|(session, sql)| format(*session, sql)).collect();
         let input = read(&[&log, SCHEMA]).unwrap();
-        // The transactions have the same time, so their order is that of their hashes.
+        // The transactions have the same time, so their order is not defined.
         let mut found = transactions(&input);
         found.sort();
         assert_eq!(found, [format!("{}; {}", lookup(1), lookup(3)), lookup(2)], "{log}");

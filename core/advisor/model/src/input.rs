@@ -229,8 +229,8 @@ pub struct Workload {
     /// order.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub has_keyed_pseudonyms: bool,
-    /// Whether the log's timestamps are missing or too coarse, so that the order of `sample` means
-    /// nothing.
+    /// Whether the log's timestamps are missing or too coarse, so that `sample` is partly in the
+    /// order of its file. A replay follows that order, but the report must not depend on it.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub has_unknown_order: bool,
     /// Whether most calls come from the proxy's recordings, which usually show a test suite.

@@ -17,12 +17,13 @@ use super::statement::created_name;
 use super::statistics::quantiles;
 use super::syntax_numbers;
 use super::template::{expects_sequence, rewrite};
-use crate::model::{ColumnStats, Input, Schema, Table, Workload};
+use crate::model::{Call, ColumnStats, Input, Schema, Table, Workload};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem::take;
+use shardlab_base::hash::StableHasher;
 use shardlab_sql::parse::LiteralContext;
 use shardlab_sql::quote_literal;
 
@@ -106,9 +107,11 @@ fn thin_sample(workload: &mut Workload) {
     // Without a log, the sample holds one example per template, and none should be lost needlessly.
     let max_transactions = if workload.is_traced { MAX_TRANSACTIONS } else { usize::MAX };
     let mut sampler = Sampler::new(max_transactions, MAX_SAMPLE_SIZE);
-    // `merge` has put the transactions in a canonical order, so their positions can identify them.
-    for (calls, position) in take(&mut workload.sample).into_iter().zip(0..) {
-        if let Some(priority) = sampler.draw(position) {
+    for calls in take(&mut workload.sample) {
+        // The number of a template depends on the order of the log, but its text does not.
+        let sql = |call: &Call| workload.templates.get(call.template).map(|template| &template.sql);
+        let content: Vec<_> = calls.iter().map(|call| (sql(call), &call.arguments)).collect();
+        if let Some(priority) = sampler.draw(StableHasher::of(&content)) {
             let size = calls.iter().map(|call| 1 + call.arguments.len()).sum();
             sampler.insert(priority, size, calls);
         }

@@ -75,7 +75,8 @@ impl<T> Sampler<T> {
     /// Draws the priority of the next item, to be passed to `insert`. Returns `None` if the item is
     /// not sampled, which saves the caller from building it.
     pub(super) fn draw(&mut self, content_hash: u64) -> Option<u64> {
-        let copy = self.copies.count(content_hash, self.max_bytes / SAMPLE_BYTES_PER_COUNT);
+        let window = (self.max_bytes / SAMPLE_BYTES_PER_COUNT).max(self.max_items);
+        let copy = self.copies.count(content_hash, window);
         let priority = mix(mix(content_hash) ^ copy);
         (priority < self.threshold).then_some(priority)
     }

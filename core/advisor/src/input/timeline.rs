@@ -4,9 +4,9 @@
 //! order of the transactions. That order must follow from the transactions themselves. They are
 //! sorted by the time at which they began, and then by the hash of their content.
 //!
-//! The hash shuffles the transactions that have the same time, which are all of them in a log
-//! without timestamps. Rising values would then look unordered, so such an order is marked as
-//! unknown, and nothing is concluded from it.
+//! A log may have no timestamps, or only coarse ones. The hash would then shuffle most of it, and a
+//! replay might delete a row before inserting it. Such a log keeps the order of its file among
+//! equal times, but that order is marked as unknown, and the report does not use it.
 
 use super::formats::DATE_BYTES;
 use super::recorder::Transaction;
@@ -19,7 +19,7 @@ use shardlab_sql::Value;
 /// tolerates that much disorder, since concurrent sessions cause it too.
 const MAX_TRANSACTIONS_PER_TIME: usize = 4;
 
-/// The sampled transactions in their canonical order. `Workload` explains the fields.
+/// The sampled transactions in order of time. `Workload` explains the fields.
 pub(super) struct Timeline {
     pub(super) sample: Vec<Vec<Call>>,
     pub(super) has_unknown_order: bool,
@@ -27,12 +27,14 @@ pub(super) struct Timeline {
 
 impl Timeline {
     pub(super) fn new(mut transactions: Vec<Transaction>) -> Self {
+        let times = transactions.iter().map(|transaction| parse_microseconds(&transaction.time));
+        let distinct_times = times.flatten().collect::<BTreeSet<i64>>().len();
+        let has_unknown_order = transactions.len() > MAX_TRANSACTIONS_PER_TIME * distinct_times;
+        // The sort is stable, so without the hash it keeps the order of the file.
         transactions.sort_by_cached_key(|transaction| {
-            (parse_microseconds(&transaction.time), transaction.content_hash)
+            let hash = (!has_unknown_order).then_some(transaction.content_hash);
+            (parse_microseconds(&transaction.time), hash)
         });
-        let times: BTreeSet<&str> =
-            transactions.iter().map(|transaction| transaction.time.as_str()).collect();
-        let has_unknown_order = transactions.len() > MAX_TRANSACTIONS_PER_TIME * times.len();
         let sample = transactions.into_iter().map(|transaction| transaction.calls).collect();
         Self { sample, has_unknown_order }
     }

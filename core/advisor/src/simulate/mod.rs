@@ -99,7 +99,7 @@ fn check_backfills(advisor: &Advisor, design: &Design) -> Result<(), String> {
 
 fn try_measure(advisor: &Advisor, design: &Design) -> Result<Simulation, String> {
     check_backfills(advisor, design)?;
-    let mut sample = Sample::new(advisor, LIMITS);
+    let mut sample = Sample::for_report(advisor, LIMITS);
     let dataset = Dataset::new(&mut sample, design);
     let database = Database::load(&sample.scope, design, &dataset)?;
     let mut notes = sample.notes();

@@ -15,7 +15,7 @@ use super::scope::{ALL_TEMPLATES, Scope};
 use super::{arguments, labels, population, trace};
 use crate::Advisor;
 use crate::model::Call;
-use alloc::{format, string::String, vec::Vec};
+use alloc::{borrow::Cow, format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 use shardlab_sql_datagen::Population;
 
@@ -53,12 +53,27 @@ pub(super) struct Sample<'a> {
 }
 
 impl<'a> Sample<'a> {
+    /// A sample whose transactions can be replayed in the order of the log.
     pub(super) fn new(advisor: &'a Advisor, limits: Limits) -> Self {
+        Self::from_log(advisor, &advisor.input.workload.sample, limits)
+    }
+
+    /// A sample for the report's figures, which must not depend on the order within a file.
+    pub(super) fn for_report(advisor: &'a Advisor, limits: Limits) -> Self {
+        let workload = &advisor.input.workload;
+        let mut log = Cow::from(&workload.sample);
+        if workload.has_unknown_order {
+            log.to_mut().sort_unstable();
+        }
+        Self::from_log(advisor, &log, limits)
+    }
+
+    fn from_log(advisor: &'a Advisor, log: &[Vec<Call>], limits: Limits) -> Self {
         let scope = Scope::new(advisor, limits.tables, ALL_TEMPLATES);
         let mut population = population::empty(&scope, limits.rows);
         let mut transactions;
         if advisor.input.workload.is_traced {
-            transactions = trace::draw(&scope, limits);
+            transactions = trace::draw(&scope, log, limits);
             if advisor.input.workload.has_keyed_pseudonyms {
                 labels::substitute(&scope, &mut transactions);
             }

@@ -31,9 +31,8 @@ const MAX_ROWS_PER_READ: usize = 8;
 /// Further rows of an INSERT are not reserved, so the replay may find their keys taken.
 const MAX_ROWS_PER_INSERT: usize = 200;
 
-/// Draws about `limits.calls` calls of the templates in scope, uniformly and in order of time.
-pub(super) fn draw(scope: &Scope<'_>, limits: Limits) -> Vec<Vec<SampledCall>> {
-    let log = &scope.advisor.input.workload.sample;
+/// Draws about `limits.calls` calls of the templates in scope, uniformly and in the log's order.
+pub(super) fn draw(scope: &Scope<'_>, log: &[Vec<Call>], limits: Limits) -> Vec<Vec<SampledCall>> {
     let in_scope = |call: &&Call| scope.templates.contains_key(&call.template);
     let total = log.iter().flatten().filter(in_scope).count() as u64;
     // The population's generator is stream 0 of the same fixed seed.
