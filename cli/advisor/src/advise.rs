@@ -136,7 +136,7 @@ fn write_export(
     inputs: &InputArgs,
 ) -> Result<()> {
     let design = &report.candidates[0].design;
-    let mut export = advisor.export();
+    let mut export = advisor.export(report);
     export.files.push(ExportFile { name: "report.html".into(), text: report::html(report) });
     export.files.push(SavedDesign::new(advisor, design).to_file());
     match simulate::scenario(advisor, design) {

@@ -80,7 +80,7 @@ impl Advisor {
         analysis.check_workload()?;
         let load = Load::new(&input, &analysis, assumptions);
         let options = options.or_shards(load.recommended_shards());
-        let ranking = search::rank(&input, &analysis, &options, load.outlook())?;
+        let ranking = search::rank(&input, &analysis, &options, &load)?;
         Ok(Self { input, options, analysis, ranking, load, all_views })
     }
 
@@ -102,12 +102,10 @@ impl Advisor {
         answer::report(self)
     }
 
-    /// The definitions and the migration for the recommended design, which is the first candidate.
+    /// The definitions and the migration for the design that this advisor's `report` recommends.
     #[must_use]
-    pub fn export(&self) -> Export {
-        let design = &self.ranking.candidates[0].design;
-        let share = self.fullest_shard_share();
-        export::export_with_skew(&self.input.schema, design, &self.options, share)
+    pub fn export(&self, report: &Report) -> Export {
+        export::export_recommendation(&self.input.schema, report, self.fullest_shard_share())
     }
 
     /// The largest share that the report gives for one shard of the recommended design. A large
@@ -117,7 +115,8 @@ impl Advisor {
         let simulated_skew = best.simulated.as_ref().and_then(|run| run.data_skew);
         let skews = best.estimated.data_skew.into_iter().chain(simulated_skew);
         let large_tenant = self.ranking.evaluations[0].large_tenant;
-        let tenant_shard_share = large_tenant.map(|tenant| tenant.shard_share(shards));
+        let tenant_shard_share =
+            large_tenant.map(|tenant| tenant.load_share.with_rest_spread(shards).data);
         skews.map(|skew| skew / shards as f64).chain(tenant_shard_share).reduce(f64::max)
     }
 }

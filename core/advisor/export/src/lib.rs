@@ -40,8 +40,8 @@ mod vitess;
 pub use backfill::{Backfill, backfills, migrated_schema};
 pub use checked::checked_schema;
 
-use alloc::vec::Vec;
-use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Schema, Target};
+use alloc::{format, vec::Vec};
+use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Report, Schema, Target};
 
 /// The target's definitions and the migration runbook. `schema` is the original schema, before any
 /// backfill, and `design` must list its tables in the same order.
@@ -50,10 +50,7 @@ pub fn export(schema: &Schema, design: &Design, options: &Options) -> Export {
     export_with_skew(schema, design, options, /* fullest_shard_share */ None)
 }
 
-/// Like `export`, but bases the runbook's sizes and durations on the share of the data that the
-/// fullest shard is expected to get, not counting reference tables.
-#[must_use]
-pub fn export_with_skew(
+fn export_with_skew(
     schema: &Schema,
     design: &Design,
     options: &Options,
@@ -72,6 +69,28 @@ pub fn export_with_skew(
         Target::DynamoDb => dynamodb::deployment(&plan),
     };
     migration::assemble(design, options, &plan, deployment)
+}
+
+/// The export of a report's best design. If that design is not viable, each runbook says so first.
+///
+/// The runbook's sizes and durations are those of the fullest shard. `fullest_shard_share` is its
+/// expected share of the data, not counting reference tables; without it, the shards count as even.
+#[must_use]
+pub fn export_recommendation(
+    schema: &Schema,
+    report: &Report,
+    fullest_shard_share: Option<f64>,
+) -> Export {
+    let Some(best) = report.candidates.first() else { return Export::default() };
+    let mut export = export_with_skew(schema, &best.design, &report.options, fullest_shard_share);
+    if let Some(obstacle) = &report.verdict.obstacle {
+        let warning =
+            format!("> **{}.** {}\n\n", report.verdict.headline, quote::markdown(obstacle));
+        for runbook in export.files.iter_mut().filter(|file| file.name.starts_with("runbook")) {
+            runbook.text.insert_str(0, &warning);
+        }
+    }
+    export
 }
 
 /// The constraints that the target would refuse or stop enforcing, with the export's repairs.

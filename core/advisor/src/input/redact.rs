@@ -11,18 +11,21 @@
 //! was read.
 
 use super::pseudonym::Pseudonyms;
-use super::residue::is_syntax;
 use super::sampler::Sampler;
 use super::scanner::{Class, Syntax, scan};
 use super::statement::created_name;
 use super::statistics::quantiles;
+use super::syntax_numbers;
 use super::template::{expects_sequence, rewrite};
-use crate::model::{ColumnStats, Input, Schema, Table, UnexportedKind, UnexportedObject, Workload};
+use crate::model::{
+    Call, ColumnStats, Input, Schema, Table, UnexportedKind, UnexportedObject, Workload,
+};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::mem::take;
+use shardlab_base::hash::StableHasher;
 use shardlab_sql::parse::LiteralContext;
 use shardlab_sql::quote_literal;
 
@@ -120,7 +123,10 @@ fn thin_sample(workload: &mut Workload) {
     let max_transactions = if workload.is_traced { MAX_TRANSACTIONS } else { usize::MAX };
     let mut sampler = Sampler::new(max_transactions, MAX_SAMPLE_SIZE);
     for calls in take(&mut workload.sample) {
-        if let Some(priority) = sampler.draw() {
+        // The number of a template depends on the order of the log, but its text does not.
+        let sql = |call: &Call| workload.templates.get(call.template).map(|template| &template.sql);
+        let content: Vec<_> = calls.iter().map(|call| (sql(call), &call.arguments)).collect();
+        if let Some(priority) = sampler.draw(StableHasher::of(&content)) {
             let size = calls.iter().map(|call| 1 + call.arguments.len()).sum();
             sampler.insert(priority, size, calls);
         }
@@ -214,8 +220,8 @@ fn replace_values(input: &mut Input, replace: Replace<'_>) {
 /// sequences, the positions in ORDER BY and GROUP BY, and the modifiers of types.
 fn replace_literals(sql: &mut String, replace: Replace<'_>) {
     let mut context = LiteralContext::default();
-    let tokens: Vec<_> = scan(sql).collect();
-    // `is_syntax` would take a field of the type `char(3)` for a call of MySQL's function.
+    let is_syntax = syntax_numbers::find(&scan(sql).collect::<Vec<_>>());
+    // `syntax_numbers` would take a field of the type `char(3)` for a call of MySQL's function.
     let defines_type = sql.starts_with("create type");
     let mut position = 0;
     *sql = rewrite(sql, |token| {
@@ -226,8 +232,7 @@ fn replace_literals(sql: &mut String, replace: Replace<'_>) {
                 Some(quote_literal(&replace(&token.value(Syntax::Postgres))))
             }
             Class::Number
-                if context.keeps_number(following)
-                    && (defines_type || is_syntax(&tokens, position)) =>
+                if context.keeps_number(following) && (defines_type || is_syntax[position]) =>
             {
                 None
             }

@@ -80,7 +80,7 @@ fn decode_input(bytes: &Bytes) -> Result<Input, String> {
 /// in which the number of shards may still be open.
 fn answer(advisor: &Advisor, report: &Report, requested: &Options) -> Answer {
     let best = &report.candidates[0];
-    let mut export = advisor.export();
+    let mut export = advisor.export(report);
     export.files.extend([
         ExportFile { name: "report.html".into(), text: report::html(report) },
         SavedDesign::new(advisor, &best.design).to_file(),

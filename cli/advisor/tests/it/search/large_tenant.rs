@@ -174,10 +174,10 @@ fn the_shard_that_receives_the_tenant_is_sized_before_the_migration() {
         let advisor = Advisor::new(invoicing(45), options).unwrap();
         // The shard gets 45 % of 21 TB and a sixth of the rest, and a server may hold 5.6 TB.
         let explanation = advisor.report().isolation.unwrap().explanation;
-        for part in ["or 11.4 TB today", "3 times as large as the others from the start"] {
+        for part in ["stores 11.4 TB today", "3 times as large as the others from the start"] {
             assert!(explanation.contains(part), "{explanation}");
         }
-        let files = advisor.export().files;
+        let files = advisor.export(&advisor.report()).files;
         let runbook = &files.iter().find(|file| file.name == "runbook.md").unwrap().text;
         assert!(runbook.contains("large enough for it from the start"), "{runbook}");
         let has_estimate = runbook.contains("the fullest stores 11.4 TB");
@@ -194,7 +194,8 @@ fn the_copy_lasts_as_long_as_the_fullest_shard_needs() {
             ..Pin::default()
         }];
         let options = Options { target: Target::Postgres, shards: 6, pins, ..Options::default() };
-        let files = Advisor::new(input, options).unwrap().export().files;
+        let advisor = Advisor::new(input, options).unwrap();
+        let files = advisor.export(&advisor.report()).files;
         files.into_iter().find(|file| file.name == "runbook.md").unwrap().text
     };
     // At 20 MB/s, storing 3.5 TB takes two days, and storing 11.4 TB takes more than six.

@@ -116,7 +116,7 @@ pub(in crate::verify) fn rehearse(
     bin_dir: &Path,
     edit_files: impl FnOnce(&mut [ExportFile]),
 ) -> Result<MigrationReport> {
-    let mut files = experiment.advisor.export().files;
+    let mut files = experiment.advisor.export(&experiment.advisor.report()).files;
     edit_files(&mut files);
     run(experiment, bin_dir, &files).map_err(|error| describe(&*error).into())
 }
