@@ -63,6 +63,8 @@ fn pseudonyms_do_not_hide_that_a_serial_key_rises() {
         shardlab_advisor::risks::assess(&advisor.input, &advisor.analysis)[0][0].is_monotonic
     };
     let mut input = read_input(SCHEMA, &record(/* keeps_values */ false));
+    // The calls may share a timestamp, which alone would make the advisor ignore their order.
+    input.workload.has_unknown_order = false;
     assert!(is_monotonic(input.clone()));
     input.workload.has_keyed_pseudonyms = false;
     assert!(!is_monotonic(input));

@@ -95,6 +95,7 @@ fn every_way_to_run_a_query_is_counted_under_its_text() {
     let expected = [
         "scatter | 5 | select * from t",
         "scatter | 1 | explain analyze table t",
+        "cross-shard-write | 1 | insert into t values ($1), ($2)",
         "several-keys | 1 | insert into t values ($1), ($2)",
     ];
     assert_eq!(client.report(), expected);
@@ -108,7 +109,9 @@ fn a_copy_inserts_several_keys() {
     client.run("create table log (tenant int, n int)");
     assert_eq!(client.run("copy log from stdin"), "copying");
     client.exchange(&[frame("d", b"1\t5\n"), frame("c", &[])].concat());
-    assert_eq!(client.report(), ["several-keys | 1 | copy log from stdin"]);
+    let expected =
+        ["cross-shard-write | 1 | copy log from stdin", "several-keys | 1 | copy log from stdin"];
+    assert_eq!(client.report(), expected);
     server.stop();
 }
 
