@@ -7,9 +7,10 @@
 use crate::Result;
 use crate::inputs::{InputArgs, in_file};
 use crate::terminal::{printable_json, with_printable_error};
+use shardlab_advisor::access::RoutedDesign;
 use shardlab_advisor::export::{quote::single_line, report};
 use shardlab_advisor::model::{
-    COMMANDS, ExportFile, InputCommand, Report, Route, Schema, TableDesign,
+    COMMANDS, ExportFile, InputCommand, Placement, Report, Route, Schema, TableDesign,
 };
 use shardlab_advisor::{Advisor, SavedDesign, simulate};
 use std::fs;
@@ -87,6 +88,9 @@ fn run(args: &AdviseArgs) -> Result<bool> {
         advisor.simulate_next();
     }
     let report = advisor.report();
+    // The export may replace the saved design, so the check reads it first.
+    let checked_design =
+        args.max_scatter.map(|_| checked_design(&advisor, &args.inputs)).transpose()?;
     if let Some(directory) = &args.export {
         write_export(&advisor, &report, directory, &args.inputs)?;
     }
@@ -98,22 +102,42 @@ fn run(args: &AdviseArgs) -> Result<bool> {
         report::text(&report)
     };
     writeln!(io::stdout(), "{}", output.trim_end())?;
-    args.max_scatter.map_or(Ok(true), |limit| is_within(&report, limit))
+    let check = args.max_scatter.zip(checked_design);
+    check.map_or(Ok(true), |(limit, design)| is_within(&advisor, &design, limit))
+}
+
+/// The recommended design, as `shardlab record --design` would check it. A key that the saved
+/// design backfills remains new to the application even after the column has joined the schema.
+fn checked_design(advisor: &Advisor, inputs: &InputArgs) -> Result<RoutedDesign> {
+    let mut design = advisor.ranking.candidates[0].design.clone();
+    for saved in inputs.saved_design()?.tables {
+        let is_same =
+            |placed: &&mut TableDesign| placed.table == saved.table && placed.key == saved.key;
+        if saved.placement == Placement::Backfill
+            && let Some(placed) = design.tables.iter_mut().find(is_same)
+            && placed.placement == Placement::Sharded
+        {
+            (placed.placement, placed.backfill) = (saved.placement, saved.backfill);
+        }
+    }
+    Ok(RoutedDesign::new(&advisor.input.schema, &design, advisor.options.target)?)
 }
 
 /// Whether the calls that scatter, are refused or were not understood together stay within `limit`.
-fn is_within(report: &Report, limit: f64) -> Result<bool> {
-    let coverage = &report.coverage;
-    let metrics = &report.candidates[0].estimated;
-    let refused = metrics.routes.get(&Route::Refused).copied().unwrap_or(0.0);
-    let estimate = metrics.scatter_share.map(|share| share + refused);
-    let scatter_among_understood = match estimate {
-        Some(share) if coverage.understood_calls > 0 => share,
-        _ => return Err("--max-scatter needs a query log or pg_stat_statements".into()),
-    };
-    let understood = coverage.understood_calls as f64 / coverage.calls as f64;
-    let scatter = scatter_among_understood * understood;
-    let unknown = 1.0 - understood;
+fn is_within(advisor: &Advisor, design: &RoutedDesign, limit: f64) -> Result<bool> {
+    let templates = &advisor.input.workload.templates;
+    let calls: f64 = templates.iter().map(|template| template.calls as f64).sum();
+    if calls == 0.0 {
+        return Err("--max-scatter needs a query log or pg_stat_statements".into());
+    }
+    let (mut scatter, mut unknown) = (0.0, 0.0);
+    for template in templates {
+        match design.route(&template.sql) {
+            Some(Route::Scatter | Route::Refused) => scatter += template.calls as f64 / calls,
+            Some(_) => {}
+            None => unknown += template.calls as f64 / calls,
+        }
+    }
     eprintln!(
         "{:.2} % of the calls scatter or are refused, and {:.2} % were not understood; \
          the limit is {:.2} %",

@@ -130,14 +130,15 @@ impl InputArgs {
         Ok(reader.finish()?)
     }
 
+    /// The contents of `--design`, which are empty without that option.
+    pub(crate) fn saved_design(&self) -> Result<SavedDesign> {
+        let Some(path) = &self.design else { return Ok(SavedDesign::default()) };
+        let json = in_file(path, fs::read(path))?;
+        in_file(path, serde_json::from_slice(&json))
+    }
+
     fn options(&self) -> Result<Options> {
-        let SavedDesign { tables, options: saved, .. } = match &self.design {
-            Some(path) => {
-                let json = in_file(path, fs::read(path))?;
-                in_file(path, serde_json::from_slice(&json))?
-            }
-            None => SavedDesign::default(),
-        };
+        let SavedDesign { tables, options: saved, .. } = self.saved_design()?;
         let mut pins: Vec<Pin> = tables.into_iter().map(pin_all_choices).collect();
         for TableChoice { table, words, has_trailing_comma } in &self.pin {
             let pin = find_or_add_pin(&mut pins, table);

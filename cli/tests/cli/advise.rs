@@ -32,6 +32,35 @@ fn a_saved_design_fails_when_new_queries_scatter() {
 }
 
 #[test]
+fn the_limit_counts_an_insert_as_refused_until_it_gives_a_backfilled_key() {
+    let directory = tempfile::tempdir().unwrap();
+    let write = |name, text: &str| fs::write(directory.path().join(name), text).unwrap();
+    let schema = |new_column: &str| {
+        format!(
+            "create table orgs (id int primary key);
+             create table loads (id int primary key, org_id int not null references orgs);
+             create table stops (id int primary key, load_id int not null references loads{new_column});"
+        )
+    };
+    write("before", &schema(""));
+    write("after", &schema(", org_id int"));
+    write("broken", "insert into stops (id, load_id) values (1, 1);");
+    write(
+        "fixed",
+        "insert into stops (id, load_id, org_id) values (1, 1, 1); select * from orgs where id = 1;",
+    );
+    let saved = advise(directory.path(), "before --json --pin stops=org_id").stdout;
+    write("design", str::from_utf8(&saved).unwrap());
+    for schema in ["before", "after"] {
+        for (log, code) in [("broken", 1), ("fixed", 0)] {
+            let arguments = format!("{schema} {log} --design design --max-scatter 0%");
+            let output = advise(directory.path(), &arguments);
+            assert_eq!(output.status.code(), Some(code), "{arguments}: {output:?}");
+        }
+    }
+}
+
+#[test]
 fn reports_escape_names() {
     let directory = tempfile::tempdir().unwrap();
     let advise_on = |table: &str| {

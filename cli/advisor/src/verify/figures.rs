@@ -61,6 +61,11 @@ pub(super) fn compare(experiment: &Experiment<'_>, replay: &Replay) -> Vec<Figur
 fn route_share(route: Route, reported: f64, checks: &[StatementCheck]) -> Option<FigureCheck> {
     let contribution = |check: &StatementCheck| {
         let calls = check.observed_routes.get(&route).copied().unwrap_or(0);
+        // The replay shows the route after a change, and the report counts the one before it.
+        if check.must_change {
+            let reported = f64::from(route == Route::Refused);
+            return Contribution { reported, observed: None, tolerance: 0.0 };
+        }
         Contribution {
             reported: f64::from(check.reported_route == Some(route)),
             observed: (check.compared() > 0).then(|| calls as f64 / check.compared() as f64),

@@ -65,6 +65,9 @@ pub struct StatementCheck {
     pub share: f64,
     /// `None` if the analysis does not understand the template.
     pub reported_route: Option<Route>,
+    /// Whether the report counts the template as refused until it is changed. `reported_route` is
+    /// then the route after that change.
+    pub must_change: bool,
     /// The mean number of shards that the report expects of a call.
     pub reported_shards: f64,
     /// The numbers of compared calls, by their routes on the real servers.

@@ -89,6 +89,7 @@ fn reported_statements(experiment: &Experiment<'_>) -> Vec<StatementCheck> {
         sql: template.sql.clone(),
         share: if plan.is_some() { template.calls as f64 / total.max(1.0) } else { 0.0 },
         reported_route: plan.as_ref().map(|plan| plan.route),
+        must_change: plan.as_ref().is_some_and(|plan| plan.must_change),
         reported_shards: plan.as_ref().map_or(0.0, |plan| plan.shards),
         ..StatementCheck::default()
     });

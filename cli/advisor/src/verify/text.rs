@@ -114,6 +114,13 @@ impl Verification {
         if self.statements.iter().any(|check| check.observed_routes.contains_key(&Route::Refused)) {
             advice.push("Change the refused statements before migrating.".into());
         }
+        let must_change = self.total(|check| (check.must_change && !check.needs_change()).into());
+        if must_change > 0 {
+            advice.push(format!(
+                "{} would fail or behave differently on the target; `shardlab advise` says why.",
+                pluralize(must_change, "statement")
+            ));
+        }
         let changed = self.total(|check| check.needs_change().into());
         if changed > 0 {
             advice.push(format!(
@@ -156,7 +163,11 @@ fn statement_row(check: &StatementCheck) -> [String; 5] {
         check.observed_routes.keys().map(|route| route.keyword()).collect();
     let agrees = check.different.calls == 0;
     [
-        if agrees && check.needs_change() { "if changed".into() } else { mark(agrees) },
+        if agrees && (check.must_change || check.needs_change()) {
+            "if changed".into()
+        } else {
+            mark(agrees)
+        },
         check.compared().to_string(),
         with_shards(reported_route.into(), (!is_refused).then_some(check.reported_shards)),
         with_shards(observed_routes.join(", "), check.mean_observed_shards()),

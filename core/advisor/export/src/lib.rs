@@ -39,9 +39,12 @@ mod vitess;
 
 pub use backfill::{Backfill, backfills, migrated_schema};
 pub use checked::checked_schema;
+pub use plan::Actions;
 
 use alloc::{format, vec::Vec};
-use shardlab_advisor_model::{Design, Export, Options, RefusedConstraint, Report, Schema, Target};
+use shardlab_advisor_model::{
+    Design, Export, Options, RefusedConstraint, Relation, Report, Schema, Target,
+};
 
 /// The target's definitions and the migration runbook. `schema` is the original schema, before any
 /// backfill, and `design` must list its tables in the same order.
@@ -91,6 +94,13 @@ pub fn export_recommendation(
         }
     }
     export
+}
+
+/// By table, the foreign keys that the export keeps. A widened one ends with its original columns.
+#[must_use]
+pub fn kept_foreign_keys(schema: &Schema, design: &Design, target: Target) -> Vec<Vec<Relation>> {
+    let tables = plan::Plan::new(schema, design, target).tables;
+    tables.into_iter().map(|table| table.foreign_keys).collect()
 }
 
 /// The constraints that the target would refuse or stop enforcing, with the export's repairs.

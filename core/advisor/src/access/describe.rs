@@ -4,10 +4,12 @@
 //! analysis refers to them by position. A saved model is untrusted, so a constraint with an unknown
 //! name is left out, and a design with one is an error.
 
-use crate::export::migrated_schema;
-use crate::model::{self, Design, Placement, TableDesign, Target};
+use crate::export::{Actions, kept_foreign_keys, migrated_schema};
+use crate::model::{self, Design, Placement, Relation, TableDesign, Target};
 use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
-use shardlab_routing::{Column, ForeignKey, Index, Router, Schema, Sharding, Table, TableLayout};
+use shardlab_routing::{
+    Column, ForeignKey, Index, Route, Router, Schema, Shape, Sharding, Table, TableLayout,
+};
 
 /// A schema under one design on one target, ready to route statements.
 #[derive(Clone, Debug)]
@@ -36,7 +38,25 @@ impl RoutedDesign {
                 format!("the design of `{}` needs columns that the table lacks", table.name)
             })?);
         }
-        Ok(Self { schema: schema(&migrated), layouts, target })
+        let kept = kept_foreign_keys(original, design, target);
+        let schema = schema_with_actions(&migrated, |table, declared| {
+            let is_same = |exported: &&Relation| {
+                exported.parent == declared.parent && exported.columns.ends_with(&declared.columns)
+            };
+            kept[table].iter().find(is_same).map(Actions::of).unwrap_or_default()
+        });
+        Ok(Self { schema, layouts, target })
+    }
+
+    /// The route of a template as it is written; `None` if it is not understood.
+    #[must_use]
+    pub fn route(&self, template: &str) -> Option<Route> {
+        Some(self.route_of(&self.schema.analyze(template).ok()?))
+    }
+
+    pub(crate) fn route_of(&self, shape: &Shape) -> Route {
+        let router = self.router();
+        router.explain(shape, &router.plan(shape)).route
     }
 
     #[must_use]
@@ -64,17 +84,30 @@ fn layout(table: &model::Table, placed: &TableDesign, group: usize) -> Option<Ta
     })
 }
 
+/// The schema as it is declared.
 pub(super) fn schema(source: &model::Schema) -> Schema {
+    schema_with_actions(source, |_, declared| Actions::of(declared))
+}
+
+/// `performed` gives the actions that the target performs for a foreign key of a table.
+fn schema_with_actions(
+    source: &model::Schema,
+    performed: impl Fn(usize, &Relation) -> Actions,
+) -> Schema {
     let by_name: BTreeMap<&str, usize> =
         source.tables.iter().map(|table| table.name.as_str()).zip(0..).collect();
-    let tables = source.tables.iter().map(|table| {
+    let tables = source.tables.iter().enumerate().map(|(position, table)| {
         let foreign_keys = table.foreign_keys.iter().filter_map(|relation| {
             let parent = *by_name.get(relation.parent.as_str())?;
+            let (declared, performed) = (Actions::of(relation), performed(position, relation));
             Some(ForeignKey {
                 columns: positions(table, &relation.columns)?,
                 parent,
                 parent_columns: positions(&source.tables[parent], &relation.parent_columns)?,
-                ..ForeignKey::default()
+                on_delete: declared.on_delete,
+                on_update: declared.on_update,
+                loses_on_delete: performed.on_delete != declared.on_delete,
+                loses_on_update: performed.on_update != declared.on_update,
             })
         });
         let columns =

@@ -6,6 +6,7 @@
 
 use super::{list, total_calls, understood_calls};
 use crate::Advisor;
+use crate::access::RoutedDesign;
 use crate::model::{Coverage, Input, QueryAdvice, Table};
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 
@@ -24,15 +25,24 @@ pub(super) fn coverage(advisor: &Advisor) -> Coverage {
 
 /// The statements that could not be analyzed, most frequent first.
 fn not_understood(advisor: &Advisor, all_calls: u64) -> Vec<QueryAdvice> {
+    let design = &advisor.ranking.candidates[0].design;
+    let routed = RoutedDesign::new(&advisor.input.schema, design, advisor.options.target).ok();
     let mut statements: Vec<QueryAdvice> = Vec::new();
     for (template, shape) in advisor.input.workload.templates.iter().zip(&advisor.analysis.shapes) {
         let Err(reason) = shape else { continue };
+        let uses_new_key =
+            routed.as_ref().is_some_and(|routed| routed.route(&template.sql).is_some());
+        let change = if uses_new_key {
+            "It already gives a key that this design adds. Dump the schema again after the backfill."
+        } else {
+            "Check by hand that it gives the shard key of each table that it uses."
+        };
         statements.push(QueryAdvice {
             route: None,
             sql: template.sql.clone(),
             share: template.calls as f64 / all_calls.max(1) as f64,
             problem: format!("Left out of the ranking: {reason}."),
-            change: "Check by hand that it gives the shard key of each table that it uses.".into(),
+            change: change.into(),
         });
     }
     statements.sort_by(|left, right| right.share.total_cmp(&left.share));

@@ -8,8 +8,10 @@
 
 use super::cost::CostModel;
 use super::metrics::Mean;
+use super::profile::Profile;
 use super::ranking::Evaluation;
-use crate::model::{Candidate, Design, KeyCandidate, TableDesign};
+use crate::access::RoutedDesign;
+use crate::model::{Candidate, Design, KeyCandidate, Route, TableDesign};
 use crate::sizing::Load;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
@@ -27,9 +29,17 @@ pub(super) struct Description {
 
 impl CostModel<'_> {
     pub(super) fn describe(&self, state: &[usize], load: &Load) -> Description {
-        let planned: Vec<_> =
+        let mut planned: Vec<_> =
             self.statements.iter().map(|statement| self.plan(statement, state)).collect();
         let design = self.design(state);
+        // Only the finished design shows which keys are new and which cascades the export loses.
+        let Profile { input, options, .. } = self.space.profile;
+        if let Ok(routed) = RoutedDesign::new(&input.schema, &design, options.target) {
+            for (statement, plan) in self.statements.iter().zip(&mut planned) {
+                plan.must_change = plan.route != Route::Refused
+                    && routed.route_of(statement.shape) == Route::Refused;
+            }
+        }
         let candidate = Candidate {
             name: self.name_after_groups(&design),
             design,

@@ -113,7 +113,7 @@ impl CostModel<'_> {
             }
             mean.get()
         };
-        let share_of = |route: Route| per_call(&|plan| f64::from(plan.route == route));
+        let share_of = |route: Route| per_call(&|plan| f64::from(plan.present_route() == route));
         let routes = Route::ALL.into_iter().filter_map(|route| Some((route, share_of(route)?)));
         let shards_per_call = per_call(&|plan| plan.shards);
         let first_shard_share = per_call(&|plan| f64::from(plan.uses_first_shard)).unwrap_or(0.0);

@@ -139,11 +139,13 @@ pub struct CostPart {
     pub cost: f64,
 }
 
-/// The way in which a statement runs under a design. The statement is taken as it is written,
-/// except that an INSERT supplies a backfilled key.
+/// The way in which a statement runs under a design, once it has got any change without which it
+/// could not run.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct PricedPlan {
     pub route: Route,
+    /// Whether the statement needs such a change. The report then counts it as refused.
+    pub must_change: bool,
     /// The cost of one call, where 1 is a call to one shard. `Candidate::cost` includes it,
     /// multiplied by the template's share of the understood calls.
     pub cost: f64,
@@ -152,4 +154,12 @@ pub struct PricedPlan {
     pub shards: f64,
     /// Whether the statement uses an unsharded table.
     pub uses_first_shard: bool,
+}
+
+impl PricedPlan {
+    /// The route of the statement as it is written.
+    #[must_use]
+    pub fn present_route(&self) -> Route {
+        if self.must_change { Route::Refused } else { self.route }
+    }
 }

@@ -108,6 +108,7 @@ impl CostModel<'_> {
         let pricing = Pricing::new(&layout, statement);
         PricedPlan {
             route: pricing.plan.route(),
+            must_change: false,
             cost: pricing.cost(),
             shards: pricing.fanout().expected_shards(pricing.shards()),
             uses_first_shard: pricing.plan.steps.iter().any(|step| step.reach == Reach::FirstShard),

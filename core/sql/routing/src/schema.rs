@@ -87,6 +87,9 @@ pub struct ForeignKey {
     pub parent_columns: Vec<usize>,
     pub on_delete: ReferentialAction,
     pub on_update: ReferentialAction,
+    /// Whether the target does not perform that action, because the design has had to drop it.
+    pub loses_on_delete: bool,
+    pub loses_on_update: bool,
 }
 
 impl Column {

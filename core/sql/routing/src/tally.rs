@@ -10,7 +10,7 @@
 //! Invariant: the tally's memory is bounded, however long the application runs.
 
 use crate::shape::Shape;
-use crate::{Route, Router, Spread, Transaction};
+use crate::{Explanation, Route, Router, Spread, Transaction};
 use alloc::collections::BTreeMap;
 use alloc::{format, string::String, vec::Vec};
 use core::cmp::Reverse;
@@ -83,6 +83,8 @@ pub struct TransactionLog {
     texts: Vec<String>,
     calls: u64,
     worst_route: Route,
+    /// The first side effect that has written another shard.
+    remote_write: Option<Explanation>,
 }
 
 impl Category {
@@ -147,17 +149,19 @@ impl Tally {
         self.statements += 1;
         let plan = router.plan(shape);
         let explanation = router.explain(shape, &plan);
-        // A plan assumes that a statement will get the changes that it needs, and that an UPDATE
-        // which filters by the key only restates it. This call is the one that would really run.
+        // The analysis assumes that an UPDATE which filters by the key only restates it.
         let moves_row = |access| router.fails_to_move_row(shape, access, arguments);
-        let would_fail = explanation.must_change || shape.accesses.iter().any(moves_row);
-        let route = if would_fail { Route::Refused } else { explanation.route };
+        let route =
+            if shape.accesses.iter().any(moves_row) { Route::Refused } else { explanation.route };
         let fingerprint = fingerprint(template);
         if explanation.needs_attention {
             let entry = self.count(Category::Statement(route), fingerprint, || printable(template));
             entry.explain(&explanation.reason, &explanation.remedy);
         }
         log.transaction.add(router, shape, &plan, arguments);
+        if log.remote_write.is_none() {
+            log.remote_write = router.explain_remote_write(shape, &plan);
+        }
         log.calls += 1;
         log.worst_route = log.worst_route.max(route);
         let has_room = log.fingerprints.len() < MAX_TRANSACTION_FINGERPRINTS;
@@ -205,7 +209,13 @@ impl Tally {
         };
         let fingerprint = log.fingerprints.iter().fold(0, |hash, next| mix(hash ^ next));
         let entry = self.count(category, fingerprint, || log.texts.join(";\n"));
-        entry.explain(reason, remedy);
+        match log.remote_write.as_ref().filter(|_| log.transaction.writes_local_rows()) {
+            Some(cause) => entry.explain(
+                &format!("{} An atomic commit therefore needs two phases.", cause.reason),
+                &cause.remedy,
+            ),
+            None => entry.explain(reason, remedy),
+        }
     }
 
     /// The entries of one category, with the most frequent first.

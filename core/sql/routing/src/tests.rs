@@ -6,6 +6,7 @@ use crate::{
 };
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
+use shardlab_sql_syntax::statement::ReferentialAction;
 
 const CUSTOMERS: usize = 0;
 const PRODUCTS: usize = 2;
@@ -208,7 +209,7 @@ fn a_route_depends_on_the_statement_and_on_the_target() {
         if routes.join(" ") != expected {
             wrong.push(format!("found {}, expected{line}", routes.join(" ")));
         }
-        for Explanation { route, reason, remedy, needs_attention, .. } in explanations {
+        for Explanation { route, reason, remedy, needs_attention } in explanations {
             assert!(reason.ends_with('.') && remedy.ends_with('.'), "{sql}: {reason} {remedy}");
             assert!(needs_attention || route == Route::OneShard, "{sql}");
         }
@@ -421,4 +422,36 @@ fn a_statement_that_would_change_its_meaning_counts_as_refused() {
 
     assert!(is_refused("insert into customers values ($1, $2) on conflict do nothing", &[]));
     assert!(!is_refused("insert into products values ($1, $2) on conflict do nothing", &[]));
+}
+
+#[test]
+fn a_delete_is_refused_if_its_cascade_is_lost_further_down() {
+    let route = |is_lost| {
+        let cascade =
+            |parent| ForeignKey { on_delete: ReferentialAction::Cascade, ..reference(0, parent) };
+        let schema = Schema::new(vec![
+            table("tenants", &["id"], Vec::new()),
+            table("teams", &["tenant_id"], vec![cascade(0)]),
+            table(
+                "members",
+                &["tenant_id"],
+                vec![ForeignKey { loses_on_delete: is_lost, ..cascade(1) }],
+            ),
+        ]);
+        let layout = vec![TableLayout::Sharded(sharded(0)); 3];
+        let router =
+            Router { schema: &schema, layout: &layout, abilities: &Abilities::POSTGRES_FDW };
+        let shape = schema.analyze("delete from tenants where id = $1").unwrap();
+        router.explain(&shape, &router.plan(&shape)).route
+    };
+    assert_eq!([route(false), route(true)], [Route::OneShard, Route::Refused]);
+}
+
+#[test]
+fn a_transaction_on_one_key_names_the_index_that_makes_it_span_shards() {
+    let sign_up = ("insert into customers values ($1, $2)", &["1", "'a'"][..]);
+    let order = ("insert into orders (customer_id, id) values ($1, $2)", &["1", "5"][..]);
+    let counted = tally(&[&[sign_up, order]]);
+    let reason = &counted.entries(Category::CrossShardWrite)[0].reason;
+    assert!(reason.contains("customers.email"), "{reason}");
 }

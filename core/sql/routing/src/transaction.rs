@@ -26,7 +26,10 @@ const MAX_VALUES_PER_GROUP: usize = 64;
 #[derive(Clone, Debug, Default)]
 pub struct Transaction {
     used: Places,
+    /// The places of the rows that the statements themselves write.
     written: Places,
+    /// Whether a side effect, such as the update of a global index, writes a further place.
+    has_remote_write: bool,
 }
 
 /// The extent of a transaction.
@@ -96,36 +99,29 @@ impl Transaction {
             }
         }
         for effect in &plan.side_effects {
-            match effect.kind {
-                SideEffectKind::WriteCopies => {
-                    self.used.has_every_shard = true;
-                    self.written.has_every_shard = true;
-                }
-                SideEffectKind::CheckParent(_)
-                | SideEffectKind::CheckChildren(_)
-                | SideEffectKind::Cascade(_) => {
-                    self.used.others += 1;
-                }
-                SideEffectKind::MoveRow
-                | SideEffectKind::WriteIndex(_)
-                | SideEffectKind::CheckUnique(_) => {
-                    self.used.others += 1;
-                    self.written.others += 1;
-                }
+            self.has_remote_write |= effect.kind.is_write();
+            if effect.kind == SideEffectKind::WriteCopies {
+                self.used.has_every_shard = true;
+            } else {
+                self.used.others += 1;
             }
         }
     }
 
     #[must_use]
     pub fn spread(&self) -> Spread {
-        let spans_shards = |places: &Places| places.count().is_none_or(|count| count > 1);
-        if spans_shards(&self.written) {
+        if self.has_remote_write || self.written.span_shards() {
             Spread::WritesSeveral
-        } else if spans_shards(&self.used) {
+        } else if self.used.span_shards() {
             Spread::ReadsSeveral
         } else {
             Spread::OneShard
         }
+    }
+
+    /// Whether the rows that the statements write would stay on one shard without side effects.
+    pub(crate) fn writes_local_rows(&self) -> bool {
+        !self.written.span_shards()
     }
 
     /// The number of places that the transaction uses; `None` if it uses every shard.
@@ -136,6 +132,10 @@ impl Transaction {
 }
 
 impl Places {
+    fn span_shards(&self) -> bool {
+        self.count().is_none_or(|count| count > 1)
+    }
+
     fn count(&self) -> Option<usize> {
         let keys = self.groups.values().map(|keys| {
             (keys.known.len() + keys.generated).max(keys.generating_tables.len()).max(1)

@@ -23,8 +23,8 @@ use crate::verify::replay::{Replay, Response, replay};
 use postgres::error::{DbError, SqlState};
 use shardlab_advisor::export::fragment::logged_statement;
 use shardlab_advisor::simulate::describe_failure;
-use shardlab_routing::Reach;
 use shardlab_routing::shape::Operation;
+use shardlab_routing::{Reach, Route};
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{Cluster, Dialect};
@@ -159,9 +159,16 @@ impl Session<'_> {
             Response::KeyMoved
         } else if violates_partition || (is_planning_error && self.runs_unsharded(call)) {
             Response::Refused(reason)
+        } else if self.is_expected_to_fail(call) {
+            Response::Skipped(format!("it failed, and the report asks to change it: {reason}"))
         } else {
             Response::Skipped(format!("it failed for a reason other than sharding: {reason}"))
         })
+    }
+
+    /// Whether the report expects the statement to fail, as a DELETE does whose cascade is lost.
+    fn is_expected_to_fail(&self, call: &PlannedCall<'_>) -> bool {
+        self.experiment.router().explain(&call.shape, &call.plan).route == Route::Refused
     }
 
     fn assigns_key(&self, call: &PlannedCall<'_>) -> bool {

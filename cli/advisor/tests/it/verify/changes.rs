@@ -4,7 +4,7 @@ use super::report::TestServer;
 use super::{experiment, pin};
 use shardlab_advisor::Advisor;
 use shardlab_advisor::input::{InMemoryFile, read_all};
-use shardlab_advisor::model::{Options, Target};
+use shardlab_advisor::model::{Options, Route, Target};
 use shardlab_advisor::simulate::Change;
 
 const SCHEMA: &str = "
@@ -17,15 +17,58 @@ const LOG: &str = "
     insert into visits values (100, 1);
     insert into doses values (200, 100);";
 
-fn advisor() -> Advisor {
+/// The global index on `email` costs `members` its cascade.
+const CASCADING_SCHEMA: &str = "
+    create table orgs (id bigint primary key);
+    create table members (
+        id bigint primary key,
+        org_id bigint not null references orgs on delete cascade,
+        email text not null unique
+    );";
+
+fn advisor_for(schema: &str, log: &str, pins: &[&str]) -> Advisor {
     let input = read_all(&[
-        InMemoryFile { name: "schema.sql", bytes: SCHEMA.as_bytes() },
-        InMemoryFile { name: "log.sql", bytes: LOG.as_bytes() },
+        InMemoryFile { name: "schema.sql", bytes: schema.as_bytes() },
+        InMemoryFile { name: "log.sql", bytes: log.as_bytes() },
     ])
     .unwrap();
-    let pins = ["clinics=id", "visits=clinic_id", "doses=clinic_id"].map(pin).into();
+    let pins = pins.iter().copied().map(pin).collect();
     let options = Options { target: Target::Postgres, shards: 2, pins, ..Options::default() };
     Advisor::new(input, options).unwrap()
+}
+
+fn advisor() -> Advisor {
+    advisor_for(SCHEMA, LOG, &["clinics=id", "visits=clinic_id", "doses=clinic_id"])
+}
+
+fn cascading_advisor(members: &str) -> Advisor {
+    let log = "delete from orgs where id = 1; select * from members where org_id = 1;";
+    advisor_for(CASCADING_SCHEMA, log, &["orgs=id", members])
+}
+
+#[test]
+fn the_report_counts_a_statement_that_must_change_as_refused() {
+    let refused = |advisor: Advisor| {
+        let report = advisor.report();
+        let listed = report.queries.iter().filter(|query| query.route == Some(Route::Refused));
+        let share = report.candidates[0].estimated.routes.get(&Route::Refused).copied();
+        let listed_share: f64 = listed.map(|query| query.share).sum();
+        assert!((share.unwrap_or(0.0) - listed_share).abs() < 1e-9);
+        (listed_share * 100.0).round() as u32
+    };
+    assert_eq!(refused(advisor()), 33);
+    assert_eq!(refused(cascading_advisor("members=org_id/email")), 50);
+    assert_eq!(refused(cascading_advisor("members=org_id")), 0);
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn a_delete_whose_cascade_is_lost_is_not_said_to_agree() {
+    let Some(server) = TestServer::start() else { return };
+    let output = server.verify(&cascading_advisor("members=org_id/email")).to_string();
+    assert!(output.contains("it failed, and the report asks to change it"), "{output}");
+    assert!(output.contains("1 statement would fail or behave differently"), "{output}");
+    assert!(!output.lines().any(|line| line.contains("agrees") && line.contains("delete")));
 }
 
 #[test]

@@ -19,6 +19,7 @@ use crate::fragment::clauses::{self, Clause};
 use crate::quote::join;
 use alloc::{string::String, vec::Vec};
 use shardlab_advisor_model::{Relation, Target};
+use shardlab_sql::parse::statement::ReferentialAction;
 
 const WITHOUT_ACTION: &str = "Keep the foreign key without this action. The change to the parent \
                               fails until the application has dealt with the referencing rows.";
@@ -44,6 +45,30 @@ pub(crate) struct Caveat {
     pub clauses: String,
     pub reason: &'static str,
     pub repair: &'static str,
+}
+
+/// The actions of a foreign key that write to the child table. Any other counts as NO ACTION.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Actions {
+    pub on_delete: ReferentialAction,
+    pub on_update: ReferentialAction,
+}
+
+impl Actions {
+    #[must_use]
+    pub fn of(relation: &Relation) -> Self {
+        let clauses = clauses::split(&relation.actions);
+        let action = |event: &str| match clauses
+            .iter()
+            .find_map(|clause| clause.keywords.strip_prefix(event))
+        {
+            Some("CASCADE") => ReferentialAction::Cascade,
+            Some("SET NULL") => ReferentialAction::SetNull,
+            Some("SET DEFAULT") => ReferentialAction::SetDefault,
+            _ => ReferentialAction::NoAction,
+        };
+        Self { on_delete: action("ON DELETE "), on_update: action("ON UPDATE ") }
+    }
 }
 
 /// The keywords of the foreign key's actions that write to the child table.

@@ -35,6 +35,7 @@ mod timing;
 mod unexported;
 mod unique;
 
+pub use actions::Actions;
 pub(crate) use exclusions::{BTREE_GIST, KeptExclusion, needs_btree_gist};
 pub(crate) use sequences::Progression;
 pub(crate) use timing::has_deferred_constraints;

@@ -15,7 +15,7 @@ const NO_ROUTES: &str = "The routes are unknown without statements. Add a query 
     pg_stat_statements to see which calls need more than one shard.";
 /// Explains why the recommended design ranks above one with more single-shard calls.
 const RANKING_CAVEAT: &str = "Another design sends more of today's calls to one shard. The ranking \
-    also weighs joins, transactions, skew and any pins, and counts on adding the key to queries \
+    also weighs joins, transactions, skew and any pins, and counts on adding the key to statements \
     that lack it.";
 
 /// A route, and the share of the calls that take it.
@@ -38,7 +38,9 @@ pub(super) fn term(route: Route) -> Term {
         Route::ConstraintCheck => "A unique or foreign key must be checked on another shard.",
         Route::EveryCopy => "The statement writes a table that is copied to every shard.",
         Route::Scatter => "The statement asks every shard, because it does not give a shard key.",
-        Route::Refused => "The target does not run the statement under this design.",
+        Route::Refused => {
+            "Under this design, the statement fails or changes its meaning unless it is rewritten."
+        }
     };
     Term { label: route.label(), definition }
 }

@@ -15,7 +15,9 @@ impl Explainer<'_> {
     /// The problems that make a statement fail or change its meaning.
     pub(super) fn required_changes(&self) -> Vec<Finding> {
         let of_accesses = self.shape.accesses.iter().filter_map(|access| {
-            self.missing_backfill(access).or_else(|| self.unignored_conflict(access))
+            self.missing_backfill(access)
+                .or_else(|| self.unignored_conflict(access))
+                .or_else(|| self.lost_cascade(access))
         });
         of_accesses.chain(self.dropped_wait_policy()).collect()
     }
@@ -72,6 +74,22 @@ impl Explainer<'_> {
                 self.columns(access, columns)
             ),
             change: CATCH_DUPLICATE.into(),
+        })
+    }
+
+    /// The problem of a write that relies on a referential action which the design has lost.
+    fn lost_cascade(&self, access: &Access) -> Option<Finding> {
+        let child = &self.router.schema.tables()[self.router.lost_cascade(access)?].name;
+        Some(Finding {
+            route: Route::Refused,
+            problem: format!(
+                "Under this design, a change to {} no longer cascades to {child}, so it would fail \
+                 or leave orphans.",
+                self.name(access)
+            ),
+            change: format!(
+                "Change the rows of {child} first, and then remove the action from their foreign key."
+            ),
         })
     }
 

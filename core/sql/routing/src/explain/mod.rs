@@ -22,14 +22,13 @@ const MAX_FINDINGS: usize = 3;
 /// A statement's route, with its reason and a remedy, each in complete sentences.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Explanation {
+    /// The route of the statement as it is written. That is `Refused` if it would fail or change its
+    /// meaning, whereas its `Plan` describes it after the necessary change.
     pub route: Route,
     pub reason: String,
     pub remedy: String,
     /// False if the statement needs one shard and can stay as it is.
     pub needs_attention: bool,
-    /// Whether the statement would fail or change its meaning unless the remedy is applied. The
-    /// route then describes the statement after that change.
-    pub must_change: bool,
 }
 
 /// One problem of a statement and the change that solves it.
@@ -48,17 +47,24 @@ struct Explainer<'a> {
 }
 
 impl Router<'_> {
+    /// Explains only the first of the plan's side effects that writes another shard, if any does.
+    pub(crate) fn explain_remote_write(&self, shape: &Shape, plan: &Plan) -> Option<Explanation> {
+        let effect = plan.side_effects.iter().find(|effect| effect.kind.is_write())?;
+        let Finding { route, problem, change } =
+            Explainer { router: self, shape, plan }.side_effect(effect);
+        Some(Explanation { route, reason: problem, remedy: change, needs_attention: true })
+    }
+
     /// Explains the plan that this router made for `shape`.
     #[must_use]
     pub fn explain(&self, shape: &Shape, plan: &Plan) -> Explanation {
         let explainer = Explainer { router: self, shape, plan };
         let mut findings = explainer.required_changes();
-        let must_change = !findings.is_empty();
+        let route = if findings.is_empty() { plan.route() } else { Route::Refused };
         findings.extend(explainer.write_findings());
         findings.extend(explainer.needless_locks());
         findings.extend(explainer.row_findings());
         findings.sort_by_key(|finding| Reverse(finding.route));
-        let route = plan.route();
         if findings.is_empty() {
             let remedy = "No change is needed.".into();
             return Explanation {
@@ -66,7 +72,6 @@ impl Router<'_> {
                 reason: explainer.why_local(),
                 remedy,
                 needs_attention: false,
-                must_change,
             };
         }
         let (mut problems, mut changes) = (Vec::new(), Vec::new());
@@ -79,7 +84,7 @@ impl Router<'_> {
             }
         }
         let (reason, remedy) = (problems.join(" "), changes.join(" "));
-        Explanation { route, reason, remedy, needs_attention: true, must_change }
+        Explanation { route, reason, remedy, needs_attention: true }
     }
 }
 

@@ -94,7 +94,7 @@ impl Explainer<'_> {
         Finding { route: Route::Refused, problem, change }
     }
 
-    fn side_effect(&self, effect: &SideEffect) -> Finding {
+    pub(super) fn side_effect(&self, effect: &SideEffect) -> Finding {
         let access = &self.shape.accesses[effect.access];
         let table = self.name(access);
         let other = |table: &usize| &self.router.schema.tables()[*table].name;

@@ -153,6 +153,11 @@ impl Reach {
 }
 
 impl SideEffectKind {
+    /// Whether the effect writes on the other shard, and does not only read there.
+    pub(crate) fn is_write(&self) -> bool {
+        !matches!(self, Self::CheckParent(_) | Self::CheckChildren(_) | Self::Cascade(_))
+    }
+
     pub(crate) fn route(&self) -> Route {
         match self {
             Self::WriteCopies => Route::EveryCopy,

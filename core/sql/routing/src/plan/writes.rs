@@ -13,6 +13,14 @@ use crate::{ForeignKey, GlobalIndexes, Index, KeyUpdates, Sharding, TableLayout}
 use alloc::vec::Vec;
 use shardlab_sql_syntax::statement::ReferentialAction;
 
+/// A write that ON DELETE or ON UPDATE performs on a child table.
+struct Action<'a> {
+    foreign_key: &'a ForeignKey,
+    write: Access,
+    /// Whether the target does not perform the write.
+    is_lost: bool,
+}
+
 /// Whether the access deletes or changes a key to which `foreign_key` refers.
 fn removes_key(access: &Access, foreign_key: &ForeignKey) -> bool {
     let changes_key =
@@ -76,23 +84,51 @@ impl Router<'_> {
 
     /// The writes that ON DELETE and ON UPDATE perform on the shard of the access's rows.
     fn local_actions(&self, access: &Access) -> Vec<Access> {
+        let actions = self.actions(access).into_iter();
+        let local = actions
+            .filter(|action| self.is_local_reference(action.write.table, action.foreign_key));
+        local.map(|action| action.write).collect()
+    }
+
+    /// The first table that a write should change through referential actions, but does not,
+    /// because the design has lost one of them.
+    pub(crate) fn lost_cascade(&self, access: &Access) -> Option<usize> {
+        let mut visited = Vec::new();
+        let mut pending = self.actions(access);
+        while let Some(Action { write, is_lost, .. }) = pending.pop() {
+            if is_lost {
+                return Some(write.table);
+            }
+            if !visited.contains(&(write.table, write.operation)) {
+                visited.push((write.table, write.operation));
+                pending.extend(self.actions(&write));
+            }
+        }
+        None
+    }
+
+    /// The referential actions that an access sets off directly.
+    fn actions(&self, access: &Access) -> Vec<Action<'_>> {
         let is_delete = access.operation == Operation::Delete;
-        let mut writes = Vec::new();
+        let mut actions = Vec::new();
         for &table in self.schema.children(access.table) {
             let foreign_keys = self.schema.tables()[table].foreign_keys.iter();
             for foreign_key in foreign_keys.filter(|foreign_key| removes_key(access, foreign_key)) {
-                let action = if is_delete { foreign_key.on_delete } else { foreign_key.on_update };
+                let (action, is_lost) = if is_delete {
+                    (foreign_key.on_delete, foreign_key.loses_on_delete)
+                } else {
+                    (foreign_key.on_update, foreign_key.loses_on_update)
+                };
                 let (operation, updated) = match action {
                     ReferentialAction::NoAction | ReferentialAction::Restrict => continue,
                     ReferentialAction::Cascade if is_delete => (Operation::Delete, Vec::new()),
                     _ => (Operation::Update, foreign_key.columns.clone()),
                 };
-                if self.is_local_reference(table, foreign_key) {
-                    writes.push(Access { table, operation, updated, ..Access::default() });
-                }
+                let write = Access { table, operation, updated, ..Access::default() };
+                actions.push(Action { foreign_key, write, is_lost });
             }
         }
-        writes
+        actions
     }
 
     /// One effect for each index whose entries are not on the shards of their rows, if the write

@@ -146,6 +146,7 @@ fn describe_table(relation: &Relation<'_>, positions: &BTreeMap<&String, usize>)
             parent_columns: key.referenced_columns.clone(),
             on_delete: key.on_delete,
             on_update: key.on_update,
+            ..routing::ForeignKey::default()
         })
     });
     routing::Table {
