@@ -115,8 +115,7 @@ impl Advisor {
         let simulated_skew = best.simulated.as_ref().and_then(|run| run.data_skew);
         let skews = best.estimated.data_skew.into_iter().chain(simulated_skew);
         let large_tenant = self.ranking.evaluations[0].large_tenant;
-        let tenant_shard_share =
-            large_tenant.map(|tenant| tenant.load_share.with_rest_spread(shards).data);
+        let tenant_shard_share = large_tenant.map(|tenant| tenant.load.shard.data);
         skews.map(|skew| skew / shards as f64).chain(tenant_shard_share).reduce(f64::max)
     }
 }

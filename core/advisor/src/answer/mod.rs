@@ -5,9 +5,9 @@
 //! `reversal` says what would put the runner-up first. `queries` and `warnings` list the statements
 //! and keys that need attention, the latter with the messages of `flaws`. `coverage` states the
 //! limits of the input. `reasons` marks each choice as supported or guessed, `questions` asks what
-//! would settle the close ones, and `isolation` offers a server of its own to a large tenant.
-//! `overload` says why no design is viable, if none is. The crate's documentation defines the terms
-//! that these modules share.
+//! would settle the close ones, in the words of `ties`, and `isolation` offers a server of its own
+//! to a large tenant. `overload` says why no design is viable, if none is. The crate's
+//! documentation defines the terms that these modules share.
 
 mod coverage;
 mod flaws;
@@ -20,6 +20,7 @@ mod reversal;
 mod summary;
 #[cfg(test)]
 mod tests;
+mod ties;
 mod verdict;
 mod warnings;
 

@@ -4,7 +4,7 @@
 //! still shows that design, since it is the starting point for a remedy, but must not present it as
 //! one to migrate to. The explanation therefore opens the verdict and the runbooks.
 
-use super::{list, percent};
+use super::{list, percent, understood_calls};
 use crate::Advisor;
 use crate::search::{LoadShare, Overload};
 use alloc::{format, string::String};
@@ -31,7 +31,7 @@ pub(super) fn explanation(advisor: &Advisor) -> Option<String> {
                  a finer key, or allow larger servers.",
                 placed.table,
                 list(&placed.key),
-                describe_share(share)
+                describe_share(advisor, share)
             )
         }
     };
@@ -39,11 +39,14 @@ pub(super) fn explanation(advisor: &Advisor) -> Option<String> {
     Some(format!("Do not migrate to the design below. {cause}{pins}"))
 }
 
-/// A phrase such as "about 40.0 % of the data and 10.0 % of the traffic".
-pub(super) fn describe_share(share: LoadShare) -> String {
-    format!(
-        "about {} of the data and {} of the traffic",
-        percent(share.data),
-        percent(share.traffic)
-    )
+/// A phrase such as "about 40.0 % of the bytes and 10.0 % of all calls". It leaves out a quantity
+/// about which the input shows nothing.
+pub(super) fn describe_share(advisor: &Advisor, share: LoadShare) -> String {
+    let bytes = advisor.load.bytes.map(|_| format!("{} of the bytes", percent(share.data)));
+    let has_calls = understood_calls(advisor) > 0;
+    let calls = has_calls.then(|| format!("{} of all calls", percent(share.traffic)));
+    match (bytes, calls) {
+        (None, None) => format!("about {} of the data", percent(share.data)),
+        (bytes, calls) => format!("about {}", list(bytes.into_iter().chain(calls))),
+    }
 }

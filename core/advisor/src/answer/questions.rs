@@ -14,6 +14,7 @@
 //! hides whether a shard key ever changes.
 
 use super::list;
+use super::ties::tie_question;
 use crate::Advisor;
 use crate::model::{Design, Placement, Question, Table, TableDesign};
 use crate::search::{Grounds, Ranking, Rival, Size, is_migration_history};
@@ -77,7 +78,7 @@ pub(super) fn questions(
 
     let mut questions = Vec::from_iter(about_written_back_keys(design, grounds, &tables));
     let mut differing = tables.iter().filter_map(|&table| {
-        about_tie(&design.tables[table], ties.in_runner_up.get(&table)?, &grounds[table])
+        tie_question(&design.tables[table], ties.in_runner_up.get(&table)?, &grounds[table])
     });
     if let Some(mut question) = differing.next() {
         let runner_up = &advisor.ranking.candidates[1].name;
@@ -89,11 +90,11 @@ pub(super) fn questions(
         if let Some(column) = &grounds[table].blocked_reference {
             questions.push(about_reference(&placed.table, column));
         } else if let Some(rival) = ties.alone.get(&table) {
-            questions.extend(about_tie(placed, rival, &grounds[table]));
+            questions.extend(tie_question(placed, rival, &grounds[table]));
         } else if let Some(rival) =
             instead_of_blind_copy(&advisor.input.schema.tables[table], placed, &grounds[table])
         {
-            questions.extend(about_tie(placed, &rival, &grounds[table]));
+            questions.extend(tie_question(placed, &rival, &grounds[table]));
         } else if depends_on_doubtful_writes(advisor, design, placed, &grounds[table]) {
             questions.push(about_writes(&advisor.input.schema.tables[table], placed.placement));
         }
@@ -184,7 +185,7 @@ fn about_writes(table: &Table, placement: Placement) -> Question {
 }
 
 /// The instruction to give a table the rival placement.
-fn pin(table: &str, rival: &Rival) -> String {
+pub(super) fn pin(table: &str, rival: &Rival) -> String {
     let keywords = [Placement::Reference, Placement::Unsharded].map(Placement::keyword);
     let choice = match &rival.key[..] {
         [] => rival.placement.keyword().into(),
@@ -202,62 +203,6 @@ pub(super) fn describe_placement(rival: &Rival) -> String {
         Placement::Unsharded => "to leave the table unsharded".into(),
         Placement::Sharded | Placement::Backfill => format!("to shard by {}", list(&rival.key)),
     }
-}
-
-/// The question that decides between a table's placement and its rival. At least one has a key.
-/// Returns `None` if the statements already show that requests use neither of two keys.
-fn about_tie(placed: &TableDesign, rival: &Rival, grounds: &Grounds) -> Option<Question> {
-    let table = &placed.table;
-    // The advice for the shorter key comes first, where a placement without a key has the shortest.
-    let mut options =
-        [(&placed.key, String::from("keep the design")), (&rival.key, pin(table, rival))];
-    options.sort_by_key(|(key, _)| key.len());
-    let [(short_key, if_short), (long_key, if_long)] = options;
-    let (short, long) = (list(short_key), list(long_key));
-
-    let is_always_searched = |column| grounds.always_searched.contains(column);
-    let is_unused = |key: &[String]| key.iter().any(|name| grounds.never_searched.contains(name));
-    let (question, source) = if [placed.placement, rival.placement].contains(&Placement::Unsharded)
-    {
-        (
-            format!("Will {table} remain a small part of the data and the traffic?"),
-            "Table sizes and statement counts from different months",
-        )
-    } else if short_key.is_empty() {
-        (
-            format!("Will {table} stay small, and is it rarely written?"),
-            "Table sizes and statement counts from different months",
-        )
-    } else if short_key.iter().all(|column| long_key.contains(column)) {
-        (
-            format!("Will {table}.{short} have many values, none of them dominant?"),
-            "Column statistics from production",
-        )
-    } else if short_key.iter().chain(long_key).all(is_always_searched) {
-        return Some(Question {
-            question: format!(
-                "Do transactions on {table} more often stay within one {short} or one {long}?"
-            ),
-            consequence: format!(
-                "The statements use both, so their counts cannot tell. If one {short}, \
-                 {if_short}. If one {long}, {if_long}."
-            ),
-        });
-    } else if is_unused(short_key) && is_unused(long_key) {
-        return None;
-    } else {
-        return Some(Question {
-            question: format!("Do more requests reach {table} by {short} or by {long}?"),
-            consequence: format!(
-                "If by {short}, {if_short}. If by {long}, {if_long}. A log of a typical period in \
-                 production would tell."
-            ),
-        });
-    };
-    Some(Question {
-        question,
-        consequence: format!("If so, {if_short}. If not, {if_long}. {source} would tell."),
-    })
 }
 
 fn about_reference(table: &str, column: &str) -> Question {

@@ -15,7 +15,7 @@ use super::questions::{Ties, describe_placement};
 use super::{list, percent, total_calls, understood_calls};
 use crate::Advisor;
 use crate::model::{Basis, Design, Evidence, Placement, Reason, Table, TableDesign};
-use crate::search::{Grounds, KeyUse, Size, is_migration_history};
+use crate::search::{Grounds, KeyUse, Size, Spread, is_migration_history};
 use alloc::{collections::BTreeSet, format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 use shardlab_capacity::format_bytes;
@@ -134,7 +134,7 @@ fn for_key(
     is_group_used: bool,
 ) -> Support {
     let mut support = match grounds.key_use {
-        Some(key_use) => for_searched_key(placed, key_use, coverage, is_group_used),
+        Some(key_use) => for_searched_key(placed, grounds, key_use, coverage, is_group_used),
         None => for_unused_key(&placed.group, grounds.relation, is_group_used),
     };
     let lacks_other_reason = support.basis == Basis::Guess && grounds.relation.is_none();
@@ -157,6 +157,7 @@ fn for_key(
 /// The support for the key of a table that statements search.
 fn for_searched_key(
     placed: &TableDesign,
+    grounds: &Grounds,
     key_use: KeyUse,
     coverage: &Coverage,
     is_group_used: bool,
@@ -167,16 +168,18 @@ fn for_searched_key(
         None => key.clone(),
     };
     let share = (key_use.filters + key_use.joins) / key_use.searches;
+    let cause = avoided_hot_column(placed, grounds).map_or_else(
+        || "The choice rests on the schema.".into(),
+        |column| format!("Most use {column}, but one of its values is hot."),
+    );
     if share == 0.0 && key_use.other_joins > 0.0 {
         return guess(format!(
             "Statements join the table by {columns}, but only to tables that are not sharded \
-             together with it. The choice rests on the schema."
+             together with it. {cause}"
         ));
     }
     if share == 0.0 {
-        return guess(format!(
-            "Statements search the table, but none by {columns}. The choice rests on the schema."
-        ));
+        return guess(format!("Statements search the table, but none by {columns}. {cause}"));
     }
     let (intro, share_text) = ("Of the calls that search the table,", percent(share));
     let mut usage = format!("{share_text} filter or join by {columns}.");
@@ -195,6 +198,16 @@ fn for_searched_key(
         support.doubt(&format!("No statement shows that requests know {key} itself."));
     }
     support
+}
+
+/// A column outside the key that most searches use, and that has a hot value.
+fn avoided_hot_column<'a>(placed: &TableDesign, grounds: &'a Grounds) -> Option<&'a String> {
+    let avoided = grounds.columns.iter().find(|(name, column)| {
+        column.spread == Spread::HotValue
+            && column.searches > MIN_KEYED_SHARE * grounds.searches
+            && !placed.key.contains(name)
+    });
+    avoided.map(|(name, _)| name)
 }
 
 /// The support for the key of a table that no statement searches.

@@ -9,6 +9,7 @@
 //! to choose it. The crate's documentation defines calls, co-location groups and backfills.
 
 use super::flaws::{Flaw, FlawKind, MIN_VALUES_PER_SHARD, combine, flaws};
+use super::isolation::describe_tenant;
 use super::{list, percent};
 use crate::Advisor;
 use crate::access::{Binding, Operation};
@@ -109,7 +110,12 @@ impl<'a> KeyReview<'a> {
             if risk.distinct.is_none() && !risk.is_category && self.has_small_type(placed) {
                 found.push(Flaw::small_type());
             }
-            for flaw in found {
+            for mut flaw in found {
+                if flaw.kind == FlawKind::Hot
+                    && let Some(message) = self.about_large_tenant(group)
+                {
+                    flaw.message = message;
+                }
                 // A table that uses few of its group's values does not make the key a coarse one.
                 if flaw.kind == FlawKind::LowCardinality
                     && groups_with_enough_values.contains(group)
@@ -125,6 +131,19 @@ impl<'a> KeyReview<'a> {
             }
         }
         ChosenKeyWarnings { harmful: harmful.finish(), harmless: harmless.finish() }
+    }
+
+    /// The warning about the tenant that the design isolates, if it is in this group. It repeats
+    /// the estimate for the whole group, since a figure for one table would seem to conflict.
+    fn about_large_tenant(&self, group: &str) -> Option<String> {
+        let tenant = self.advisor.ranking.evaluations[0].large_tenant?;
+        (self.design.tables[tenant.table].group == group).then(|| {
+            format!(
+                "The largest tenant has {}. More shards will not divide it; give it a server of its \
+                 own, or split it by a second column.",
+                describe_tenant(tenant.relief)
+            )
+        })
     }
 
     /// Whether a table's key is a single column of type `smallint`.

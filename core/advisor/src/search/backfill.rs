@@ -14,19 +14,19 @@
 //! which only classifies orders, and `approved_by`, which some orders lack. For the same reason, it
 //! accepts nothing through a reference that may be NULL; see `optional`.
 //!
-//! The user may pin a table to a key that this test refuses. A second pass therefore spreads the
-//! pinned keys without the test, through ancestors whose own pins allow them.
+//! The user may pin a table to a key that this test refuses, which `pinned_backfill` then adds. Its
+//! children can copy that key in turn, but only if they pass the test.
 //!
 //! The parent module defines links, groups, their owners and their reach, and lookups.
 
 use super::space::{Backfill, Key, Space};
 use super::{names, optional, pins};
 use crate::access::ColumnId;
-use alloc::{collections::BTreeSet, string::String, vec::Vec};
+use alloc::vec::Vec;
 use core::cmp::Reverse;
 
 /// The number of rounds, and so the longest chain of relations through which a key is copied.
-const MAX_DEPTH: usize = 8;
+pub(super) const MAX_DEPTH: usize = 8;
 /// A table that has this many backfilled keys accepts only those of wider groups.
 const MAX_BACKFILLS: usize = 4;
 
@@ -38,26 +38,14 @@ impl Space<'_> {
         // Pins may need other keys, or other chains of relations. The reach of each group is
         // restored afterwards, so that a pin restricts the choices but changes no price.
         let reaches: Vec<f64> = self.groups.iter().map(|group| group.reach).collect();
-        let pinned = self.pinned_backfills();
+        let unpinned_keys: Vec<usize> = self.keys.iter().map(Vec::len).collect();
+        self.add_pinned_backfills();
         self.propagate(|space, table, offer| {
-            pinned.contains(&space.source(offer).names) && space.is_first_allowed(table, offer)
+            offer.parent_key >= unpinned_keys[offer.parent] && space.is_useful(table, offer)
         });
         for (group, reach) in self.groups.iter_mut().zip(reaches) {
             group.reach = reach;
         }
-    }
-
-    /// The column names of the pinned keys that their tables do not have.
-    fn pinned_backfills(&self) -> BTreeSet<Vec<String>> {
-        let mut pinned = BTreeSet::new();
-        for (pin, table) in self.pins.iter().zip(self.profile.tables) {
-            if let Some(key) = &pin.key
-                && table.column(&key[0]).is_none()
-            {
-                pinned.insert(key.clone());
-            }
-        }
-        pinned
     }
 
     /// Passes keys from parents to children wherever `accepts` allows the table to take the offer.
@@ -72,13 +60,17 @@ impl Space<'_> {
                 for offer in offers {
                     // Taking a better offer may have made this one redundant.
                     if accepts(self, table, offer) {
-                        let source = self.source(offer).clone();
-                        let key = Key { columns: Vec::new(), backfill: Some(offer), ..source };
-                        self.add_key(table, key);
+                        self.accept(table, offer);
                     }
                 }
             }
         }
+    }
+
+    /// Makes an offered key the table's last candidate key.
+    pub(super) fn accept(&mut self, table: usize, offer: Backfill) {
+        let source = self.source(offer).clone();
+        self.add_key(table, Key { columns: Vec::new(), backfill: Some(offer), ..source });
     }
 
     /// The offers that `accepts` allows, of the parents' single-column keys that the table lacks.
@@ -126,15 +118,6 @@ impl Space<'_> {
             && self.ancestors_obey_pins(source)
     }
 
-    /// Whether the ancestors' pins allow the offer, and the table has no allowed key of this name
-    /// yet. The first pass ignores pins, so the table may have received the same key through an
-    /// ancestor that is pinned to a different one. That candidate is unusable and does not count.
-    fn is_first_allowed(&self, table: usize, offer: Backfill) -> bool {
-        let offered = &self.source(offer).names;
-        let mut namesakes = self.keys[table].iter().filter(|key| key.names == *offered);
-        self.pins_allow(offer) && !namesakes.any(|key| self.ancestors_obey_pins(key))
-    }
-
     /// Whether an offered key is worth pricing.
     fn is_useful(&self, table: usize, offer: Backfill) -> bool {
         let key = self.source(offer);
@@ -164,11 +147,15 @@ impl Space<'_> {
     fn is_owning_link(&self, table: usize, link: usize) -> bool {
         let links = &self.profile.links[table];
         let is_part = links.iter().any(|other| other.is_composition);
-        let is_set = |column| {
-            optional::is_always_set(&self.profile, &self.domains, ColumnId { table, column })
-        };
-        (links[link].is_composition || !is_part)
-            && links[link].columns.iter().all(|pair| is_set(pair.child))
+        (links[link].is_composition || !is_part) && self.is_link_always_set(table, link)
+    }
+
+    /// Whether every row of the table has a value in each column of the link.
+    pub(super) fn is_link_always_set(&self, table: usize, link: usize) -> bool {
+        self.profile.links[table][link].columns.iter().all(|pair| {
+            let id = ColumnId { table, column: pair.child };
+            optional::is_always_set(&self.profile, &self.domains, id)
+        })
     }
 
     /// Whether a key that refers to no table still looks like a tenant ID.

@@ -47,7 +47,7 @@ impl CostModel<'_> {
             plans,
             costs: self.breakdown(state).into(),
             obeys_pins,
-            grounds: self.grounds(state),
+            grounds: self.grounds(state, load),
             large_tenant: self.large_tenant(state),
             overload: self.overload(state, load),
         };

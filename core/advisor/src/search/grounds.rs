@@ -14,22 +14,23 @@ use super::choices::Choice;
 use super::cost::{CostModel, State};
 use super::optional;
 use super::profile::is_unique;
-use super::ranking::{Grounds, KeyUse, Rival};
+use super::ranking::{ColumnFacts, Grounds, KeyUse, Rival, Spread};
 use super::space::Key;
 use super::writes::has_doubtful_write_share;
 use crate::access::{Access, Binding, ColumnId, Operation, Shape};
 use crate::model::{Evidence, Placement};
-use alloc::{string::String, vec, vec::Vec};
+use crate::sizing::Load;
+use alloc::{collections::BTreeMap, string::String, vec, vec::Vec};
 
 /// Two placements are nearly tied if their costs differ by less than it would cost to scatter this
 /// share of the table's calls.
 const TIE_SHARE: f64 = 0.05;
-/// A column is in nearly all searches of its table if it is in this share of them.
-const NEARLY_ALL_SEARCHES: f64 = 0.95;
+/// A less important table cannot overload a server, so its rival is spared that costly check.
+const MIN_OVERLOADING_IMPORTANCE: f64 = 0.01;
 
 impl CostModel<'_> {
     /// The grounds for each table's placement.
-    pub(super) fn grounds(&self, state: &[usize]) -> Vec<Grounds> {
+    pub(super) fn grounds(&self, state: &[usize], load: &Load) -> Vec<Grounds> {
         let profile = &self.space.profile;
         let relations = self.relations_within_groups(state);
         let mut trial: State = state.into();
@@ -46,14 +47,14 @@ impl CostModel<'_> {
                 is_write_share_doubtful: has_doubtful_write_share(profile, table),
                 data_share: self.space.data_shares[table],
                 key_use: key.and_then(|key| self.key_use(state, table, key)),
-                always_searched: self.always_searched(table),
-                never_searched: self.never_searched(table),
+                searches: usage.searches,
+                columns: self.column_facts(table),
                 written_back_column: key.and_then(|key| self.written_back_column(table, key)),
                 relation: relations[table],
                 unchecked_column: key.and_then(|key| self.unchecked_column(table, key)),
                 blocked_reference: self.blocked_reference(table).filter(|_| !is_pinned),
                 tie_margin,
-                rival: self.rival(&mut trial, table, tie_margin),
+                rival: self.rival(&mut trial, table, tie_margin, load),
             }
         });
         grounds.collect()
@@ -123,20 +124,24 @@ impl CostModel<'_> {
         })
     }
 
-    fn always_searched(&self, table: usize) -> Vec<String> {
+    fn column_facts(&self, table: usize) -> BTreeMap<String, ColumnFacts> {
         let profile = &self.space.profile;
-        let limit = NEARLY_ALL_SEARCHES * profile.usage[table].searches;
-        let columns =
-            profile.column_ids(table).filter(|&id| profile.column_usage(id).filters > limit);
-        columns.map(|id| profile.column(id).name.clone()).collect()
+        let facts = profile.column_ids(table).map(|id| {
+            let searches = profile.column_usage(id).filters;
+            (profile.column(id).name.clone(), ColumnFacts { searches, spread: self.spread(id) })
+        });
+        facts.collect()
     }
 
-    fn never_searched(&self, table: usize) -> Vec<String> {
-        let profile = &self.space.profile;
-        let is_searched = profile.usage[table].searches > 0.0;
-        let is_unused = |&id: &ColumnId| is_searched && profile.column_usage(id).filters == 0.0;
-        let columns = profile.column_ids(table).filter(is_unused);
-        columns.map(|id| profile.column(id).name.clone()).collect()
+    /// The spread of a column, which is unknown unless the column is a candidate key.
+    fn spread(&self, id: ColumnId) -> Spread {
+        let space = self.space;
+        match space.keys[id.table].iter().find(|key| key.columns == [id.column]) {
+            Some(key) if space.hot_value_share(key).is_some() => Spread::HotValue,
+            Some(key) if key.distribution.is_coarse(space.profile.shards()) => Spread::FewValues,
+            Some(key) if key.distribution.distinct.is_some() => Spread::Even,
+            _ => Spread::Unknown,
+        }
     }
 
     fn written_back_column(&self, table: usize, key: &Key) -> Option<String> {
@@ -191,14 +196,15 @@ impl CostModel<'_> {
                 && !optional::is_always_set(profile, domains, id)
                 && !optional::names_a_role(profile, id, target)
                 && !link.sets_null()
-                && space.keys[link.parent].iter().any(is_out_of_reach);
+                && space.keys[link.parent].iter().any(is_out_of_reach)
+                && !optional::is_inserted_as_null(profile, id);
             is_blocked.then(|| column.name.clone())
         })
     }
 
     /// The cheapest choice with another key, if it costs less than `margin` more than the present
-    /// one. Choices are tried in `state`, which is restored afterwards.
-    fn rival(&self, state: &mut State, table: usize, margin: f64) -> Option<Rival> {
+    /// one and overloads no server. Choices are tried in `state`, which is restored afterwards.
+    fn rival(&self, state: &mut State, table: usize, margin: f64, load: &Load) -> Option<Rival> {
         let chosen = state[table];
         let chosen_key = self.choice(state, table).key;
         let mut limit = self.local_cost(state, table, f64::INFINITY) + margin;
@@ -212,7 +218,7 @@ impl CostModel<'_> {
             }
             state[table] = position;
             let cost = self.local_cost(state, table, limit);
-            if cost < limit {
+            if cost < limit && !self.choice_overloads(state, table, load) {
                 (rival, limit) = (Some((choice.placement, choice.key)), cost);
             }
         }
@@ -220,6 +226,14 @@ impl CostModel<'_> {
         let (placement, key) = rival?;
         let key = key.map(|key| self.space.keys[table][key].names.clone()).unwrap_or_default();
         Some(Rival { placement, key })
+    }
+
+    /// Whether a design concentrates a table on one shard, and is not viable.
+    fn choice_overloads(&self, state: &[usize], table: usize, load: &Load) -> bool {
+        let key = self.key(state, table);
+        key.is_none_or(|key| self.space.hot_value_share(key).is_some())
+            && self.importance(table) >= MIN_OVERLOADING_IMPORTANCE
+            && self.overload(state, load).is_some()
     }
 
     /// Whether a choice only adds a column to a unique key. It then spreads the rows no better, and

@@ -13,9 +13,10 @@
 //! The parent module defines groups and states.
 
 use super::cost::{CostModel, State};
-use super::ranking::LargeTenant;
+use super::ranking::{LargeTenant, Measure};
 use super::space::{Key, Space};
 use super::table_cost::HARMLESS_EXCESS;
+use super::traffic::Traffic;
 
 /// A tenant that is known to fit on a server can be isolated at any time, so that can wait until it
 /// has this multiple of a shard's fair share.
@@ -40,8 +41,12 @@ impl Space<'_> {
 
     /// Like `hot_value_share`, but only if the value is a tenant that the target could isolate.
     fn large_tenant_share(&self, key: &Key) -> Option<f64> {
-        let is_tenant = !key.is_optional && self.is_entity(key);
-        self.hot_value_share(key).filter(|_| is_tenant && self.profile.abilities().isolates_tenants)
+        self.hot_value_share(key).filter(|_| self.has_movable_tenants(key))
+    }
+
+    /// Whether the key's values are tenants, and the target can place one of them.
+    fn has_movable_tenants(&self, key: &Key) -> bool {
+        !key.is_optional && self.is_entity(key) && self.profile.abilities().isolates_tenants
     }
 
     /// Whether the key has a large tenant that is known to fit on one server.
@@ -74,26 +79,39 @@ impl CostModel<'_> {
         self.large_tenant(&held).is_some().then_some(held)
     }
 
-    /// The largest tenant of a design, if it is worth isolating.
+    /// The largest tenant of a design that is worth isolating. Any of its groups may have one.
     pub(super) fn large_tenant(&self, state: &[usize]) -> Option<LargeTenant> {
-        let space = self.space;
-        let has_large_tenant = |&table: &usize| {
-            self.key(state, table).is_some_and(|key| {
-                key.backfill.is_none() && space.large_tenant_share(key).is_some()
-            })
-        };
-        let table = (0..state.len())
-            .filter(has_large_tenant)
-            .max_by(|&left, &right| self.importance(left).total_cmp(&self.importance(right)))?;
-        let key = self.key(state, table)?;
-        let relief = self.isolation_relief(state, key.group)?;
-        let table_share = space.large_tenant_share(key)?;
-        let fits = space.can_isolate(key);
+        let traffic = self.traffic(state);
+        let tables = self.hot_tables(state, &traffic, |key| self.space.has_movable_tenants(key));
+        let tenants =
+            tables.into_iter().filter_map(|table| self.tenant_to_isolate(state, &traffic, table));
+        tenants.max_by(|left, right| left.relief.tenant_share.total_cmp(&right.relief.tenant_share))
+    }
+
+    /// The largest tenant in the group of `table`, if it is worth isolating.
+    fn tenant_to_isolate(
+        &self,
+        state: &[usize],
+        traffic: &Traffic,
+        table: usize,
+    ) -> Option<LargeTenant> {
+        let (key, shards) = (self.key(state, table)?, self.space.profile.shards());
+        let relief = self.isolation_relief(state, traffic, key.group)?;
         // The tenant may dominate one table and still be a small part of the whole database.
+        let fits = self.space.can_isolate(key);
         let min_fill = if fits { MIN_FILL_TO_ISOLATE } else { MIN_FILL_TO_OFFER };
-        let is_large = relief.tenant_share * space.profile.shards() > min_fill;
-        let helps = relief.busiest_after <= MAX_REMAINING_LOAD * relief.busiest_before;
-        let load_share = self.tenant_load(state, table);
-        (is_large && helps).then_some(LargeTenant { table, table_share, load_share, relief })
+        let is_large = relief.tenant_share * shards > min_fill;
+        // No move relieves a shard of the calls that scatter, so they do not count against it.
+        let fixed = match relief.measure {
+            Measure::Rows => 0.0,
+            Measure::Calls => traffic.scattered_share(shards),
+        };
+        let helps =
+            relief.busiest_after - fixed < MAX_REMAINING_LOAD * (relief.busiest_before - fixed);
+        (is_large && helps).then(|| LargeTenant {
+            table,
+            load: self.tenant_load(state, key, traffic),
+            relief,
+        })
     }
 }

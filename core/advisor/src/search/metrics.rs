@@ -16,9 +16,9 @@ use super::fanout::cross_shard_probability;
 use super::ranking::{Measure, PricedPlan, Relief};
 use super::routing::StateLayout;
 use super::space::{GroupValue, Key};
-use super::transactions::{KeyValues, sampled_accesses};
-use crate::model::{Call, Metrics, Placement, Route};
-use alloc::collections::{BTreeMap, BTreeSet};
+use super::traffic::Traffic;
+use crate::model::{Metrics, Placement, Route};
+use alloc::collections::BTreeMap;
 use shardlab_routing::{Transaction, values::hash_literal};
 
 /// The least share of the rows whose keys need statistics before skew is estimated.
@@ -45,7 +45,7 @@ impl Mean {
 
 /// Rows or calls, by where they go. A key value is *listed* if the statistics or the log name it.
 #[derive(Default)]
-struct Load {
+pub(super) struct Load {
     /// The sum over all shards, including the load that spreads evenly.
     total: f64,
     /// The load of the unsharded tables.
@@ -57,11 +57,25 @@ struct Load {
     unlisted: BTreeMap<usize, f64>,
     /// By group, the mean load of an unlisted value, summed over the group's tables.
     unlisted_mean: BTreeMap<usize, f64>,
-    /// The rows of the sharded tables, or the calls. A tenant's share is relative to this.
+    /// The number of rows or calls, to which all shares are relative. It is less than `total` if
+    /// calls reach several shards.
     population: f64,
 }
 
 impl Load {
+    /// The distribution of the sampled calls; `None` without a log.
+    pub(super) fn of_calls(traffic: &Traffic) -> Option<Self> {
+        let listed = traffic.values.iter().map(|(&value, calls)| (value, calls.concentrated));
+        let total = traffic.sampled_calls * traffic.shards_per_call;
+        (total > 0.0).then(|| Self {
+            total,
+            first_shard: traffic.first_shard_calls,
+            listed: listed.collect(),
+            population: traffic.sampled_calls,
+            ..Self::default()
+        })
+    }
+
     /// The load of the heaviest key value.
     fn largest_value(&self) -> f64 {
         self.listed.values().chain(self.unlisted_mean.values()).copied().fold(0.0, f64::max)
@@ -73,18 +87,19 @@ impl Load {
         (largest > 0.0).then(|| largest / self.population)
     }
 
-    /// The effect of moving the heaviest value of a group to a further server; `None` if no value
-    /// of the group is listed. All shares are relative to the load before the move. A skew divided
-    /// by the number of shards is the busiest shard's share of the load.
-    fn relief(mut self, group: usize, shards: f64, measure: Measure) -> Option<Relief> {
-        let values = self.listed.iter().filter(|(value, _)| value.group == group);
-        let (&tenant, &load) = values.max_by(|left, right| left.1.total_cmp(right.1))?;
-        let (total, busiest_before) = (self.total, self.skew(shards) / shards);
-        self.listed.remove(&tenant);
-        self.total -= load;
-        let busiest_after =
-            if self.total > 0.0 { self.skew(shards) / shards * self.total / total } else { 0.0 };
-        Some(Relief { measure, tenant_share: load / total, busiest_before, busiest_after })
+    /// The share of the population that the busiest shard holds or receives.
+    pub(super) fn busiest_share(&self, shards: f64) -> f64 {
+        if self.total > 0.0 {
+            self.skew(shards) * self.total / shards / self.population
+        } else {
+            0.0
+        }
+    }
+
+    /// The same share once a listed value has moved to a further server.
+    fn busiest_share_without(mut self, tenant: GroupValue, shards: f64) -> f64 {
+        self.total -= self.listed.remove(&tenant).unwrap_or(0.0);
+        self.busiest_share(shards)
     }
 
     /// The expected ratio of the fullest shard's load to the mean.
@@ -119,10 +134,11 @@ impl CostModel<'_> {
         let first_shard_share = per_call(&|plan| f64::from(plan.uses_first_shard)).unwrap_or(0.0);
 
         let rows = self.row_load(state);
-        let calls = shards_per_call.and_then(|mean| self.call_load(state, mean));
-        let loads = rows.iter().chain(&calls);
-        let largest_tenant_share = loads.filter_map(Load::largest_tenant_share).reduce(f64::max);
-        let load_skew = calls.map(|load| load.skew(shards));
+        let traffic = self.traffic(state);
+        let row_share = rows.as_ref().and_then(Load::largest_tenant_share);
+        let largest_tenant_share =
+            row_share.into_iter().chain(traffic.largest_share()).reduce(f64::max);
+        let load_skew = Load::of_calls(&traffic).map(|load| load.skew(shards));
         Metrics {
             single_shard_share: share_of(Route::OneShard),
             scatter_share: share_of(Route::Scatter),
@@ -133,7 +149,7 @@ impl CostModel<'_> {
             load_skew,
             largest_tenant_share,
             saturation_throughput: shards_per_call
-                .map(|mean| self.throughput(state, mean, first_shard_share)),
+                .map(|_| self.throughput(state, &traffic, first_shard_share)),
         }
     }
 
@@ -141,20 +157,18 @@ impl CostModel<'_> {
     /// shard sees a quarter of the calls, the cluster takes four times as many as one server.
     ///
     /// A tenant that the design isolates is left out, since its server is sized separately.
-    fn throughput(&self, state: &[usize], shards_per_call: f64, first_shard_share: f64) -> f64 {
-        let shards = self.space.profile.shards();
+    fn throughput(&self, state: &[usize], traffic: &Traffic, first_shard_share: f64) -> f64 {
+        let (shards, shards_per_call) = (self.space.profile.shards(), traffic.shards_per_call);
         // The share of all calls that the busiest shard sees. A call may reach several shards, so
         // the shares of all shards add up to `shards_per_call`, and not to 1.
-        let busiest_shard_share = match self.call_load(state, shards_per_call) {
+        let busiest_shard_share = match Load::of_calls(traffic) {
             // Without a log, the only known imbalance is that of the unsharded tables.
             None => first_shard_share + (shards_per_call - first_shard_share) / shards,
             Some(load) => {
-                let with_tenant = load.skew(shards) / shards;
-                let isolated =
-                    self.large_tenant(state).and_then(|tenant| self.key(state, tenant.table));
-                let relief =
-                    isolated.and_then(|key| load.relief(key.group, shards, Measure::Calls));
-                shards_per_call * relief.map_or(with_tenant, |relief| relief.busiest_after)
+                let tenant = self.large_tenant(state);
+                let isolated = tenant.and_then(|tenant| self.key(state, tenant.table));
+                let relief = isolated.and_then(|key| self.call_relief(traffic, key.group));
+                relief.map_or_else(|| load.busiest_share(shards), |relief| relief.busiest_after)
             }
         };
         // The tenant may have nearly all calls, but no cluster outperforms the sum of its servers.
@@ -187,14 +201,41 @@ impl CostModel<'_> {
     }
 
     /// The effect of isolating a group's largest tenant on the rows or the calls, whichever it has
-    /// more of. Each call counts once, however many shards it reaches.
-    pub(super) fn isolation_relief(&self, state: &[usize], group: usize) -> Option<Relief> {
-        let shards = self.space.profile.shards();
-        let rows = self.row_load(state).and_then(|load| load.relief(group, shards, Measure::Rows));
-        let calls = self.call_load(state, /* shards_per_call */ 1.0);
-        let calls = calls.and_then(|load| load.relief(group, shards, Measure::Calls));
-        let reliefs = rows.into_iter().chain(calls);
+    /// more of.
+    pub(super) fn isolation_relief(
+        &self,
+        state: &[usize],
+        traffic: &Traffic,
+        group: usize,
+    ) -> Option<Relief> {
+        let reliefs =
+            self.row_relief(state, group).into_iter().chain(self.call_relief(traffic, group));
         reliefs.max_by(|left, right| left.tenant_share.total_cmp(&right.tenant_share))
+    }
+
+    /// Returns `None` if the statistics list no value of the group.
+    fn row_relief(&self, state: &[usize], group: usize) -> Option<Relief> {
+        let (load, shards) = (self.row_load(state)?, self.space.profile.shards());
+        let values = load.listed.iter().filter(|(value, _)| value.group == group);
+        let (&tenant, &rows) = values.max_by(|left, right| left.1.total_cmp(right.1))?;
+        Some(Relief {
+            measure: Measure::Rows,
+            tenant_share: rows / load.population,
+            busiest_before: load.busiest_share(shards),
+            busiest_after: load.busiest_share_without(tenant, shards),
+        })
+    }
+
+    /// Returns `None` if the log shows no value of the group.
+    fn call_relief(&self, traffic: &Traffic, group: usize) -> Option<Relief> {
+        let (load, shards) = (Load::of_calls(traffic)?, self.space.profile.shards());
+        let (tenant, calls) = traffic.busiest_value(group)?;
+        Some(Relief {
+            measure: Measure::Calls,
+            tenant_share: calls.own / load.population,
+            busiest_before: load.busiest_share(shards),
+            busiest_after: load.busiest_share_without(tenant, shards),
+        })
     }
 
     /// The distribution of rows; `None` if too few of the sharded rows have key statistics.
@@ -202,11 +243,11 @@ impl CostModel<'_> {
     /// imbalance of the other tables.
     fn row_load(&self, state: &[usize]) -> Option<Load> {
         let mut load = Load::default();
-        let mut rows_with_statistics: f64 = 0.0;
+        let (mut sharded_rows, mut rows_with_statistics) = (0.0_f64, 0.0_f64);
         for (table, definition) in self.space.profile.tables.iter().enumerate() {
             let rows = definition.rows.unwrap_or(0) as f64;
             if let Some(key) = self.key(state, table) {
-                load.population += rows;
+                sharded_rows += rows;
                 if let Some(distinct) = key.distribution.distinct {
                     rows_with_statistics += rows;
                     self.add_rows(&mut load, key, rows, distinct);
@@ -215,9 +256,10 @@ impl CostModel<'_> {
                 load.first_shard += rows;
             }
         }
-        load.total = load.population + load.first_shard;
-        let is_known = rows_with_statistics >= MIN_KNOWN_SHARE * load.population;
-        (load.population > 0.0 && is_known).then_some(load)
+        load.total = sharded_rows + load.first_shard;
+        load.population = load.total;
+        let is_known = rows_with_statistics >= MIN_KNOWN_SHARE * sharded_rows;
+        (sharded_rows > 0.0 && is_known).then_some(load)
     }
 
     /// Adds the rows of one table, whose key has `distinct` values. The most common values and NULL
@@ -243,43 +285,5 @@ impl CostModel<'_> {
         // instead of adding values. That is why the roots are added, and not their squares.
         *load.unlisted.entry(key.group).or_default() += unlisted_rows / libm::sqrt(unlisted_values);
         *load.unlisted_mean.entry(key.group).or_default() += unlisted_rows / unlisted_values;
-    }
-
-    /// The distribution of the sampled calls; `None` without a log.
-    fn call_load(&self, state: &[usize], shards_per_call: f64) -> Option<Load> {
-        let profile = &self.space.profile;
-        if !profile.is_traced() {
-            return None;
-        }
-        let mut load = Load::default();
-        for call in profile.sample.iter().copied().flatten() {
-            if profile.shape(call).is_some() {
-                self.add_call(&mut load, state, call);
-            }
-        }
-        load.total = load.population * shards_per_call;
-        (load.total > 0.0).then_some(load)
-    }
-
-    /// Counts a call once for each key value that it gives, however many tables get that value.
-    fn add_call(&self, load: &mut Load, state: &[usize], call: &Call) {
-        let mut values = BTreeSet::new();
-        let mut uses_first_shard = false;
-        for sampled in sampled_accesses(self.space, call) {
-            let table = sampled.access.table;
-            uses_first_shard |= self.choice(state, table).placement == Placement::Unsharded;
-            if let Some(key) = self.key(state, table)
-                && let KeyValues::Shown(hashes) = sampled.key_values(key)
-            {
-                for hash in hashes {
-                    values.insert(GroupValue { group: key.group, hash });
-                }
-            }
-        }
-        for value in values {
-            *load.listed.entry(value).or_default() += 1.0;
-        }
-        load.first_shard += f64::from(uses_first_shard);
-        load.population += 1.0;
     }
 }

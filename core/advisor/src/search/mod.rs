@@ -8,14 +8,14 @@
 //!   classifies the tables. `optional` finds the columns that may be NULL, and `size` the tables
 //!   that are too large to copy. They use the naming hints of `names`. `writes` judges whether a
 //!   table is often written.
-//! - `space` gathers each table's keys from `candidate_keys` and `backfill`, and `choices` lists
-//!   its ways to be placed.
+//! - `space` gathers each table's keys from `candidate_keys`, `backfill` and `pinned_backfill`, and
+//!   `choices` lists its ways to be placed.
 //! - `cost` defines the objective. `statements`, `routing`, `repair` and `fanout` price the
 //!   statements, `transactions` the transactions, and `table_cost` each table, with
 //!   `reference_cost`, `distribution`, `hazards` and `weights`.
 //! - `optimize` searches, `overload` checks that a server can hold each shard, and `isolation` adds
-//!   a design for a large tenant. `describe`, `metrics` and `grounds` turn the results into a
-//!   `ranking`.
+//!   a design for a large tenant. Both size the tenant with `traffic` and `tenant_load`.
+//!   `describe`, `metrics` and `grounds` turn the results into a `ranking`.
 //!
 //! `rank` runs these stages. Statements are routed as the target would route them, and only
 //! placements that the target offers are tried, so two targets may get different designs.
@@ -42,8 +42,8 @@
 //! A call touches the shards of its rows and those of the global indexes that it uses. Any shard
 //! can serve a read of reference tables alone, so that read is a single-shard call and adds no
 //! shard to its transaction. A write to a reference table touches every shard, but is not a
-//! scatter. The largest tenant is the key value with the largest share of all rows of sharded
-//! tables, or of all calls.
+//! scatter. The largest tenant is the key value with the largest share of all calls, or of all
+//! rows outside the reference tables.
 
 mod backfill;
 mod candidate_keys;
@@ -62,6 +62,7 @@ mod names;
 mod optimize;
 mod optional;
 mod overload;
+mod pinned_backfill;
 mod pins;
 mod profile;
 mod ranking;
@@ -73,8 +74,10 @@ mod size;
 mod space;
 mod statements;
 mod table_cost;
+mod tenant_load;
 #[cfg(test)]
 mod tests;
+mod traffic;
 mod transactions;
 mod weights;
 mod writes;
@@ -90,8 +93,8 @@ pub use fanout::cross_shard_probability;
 pub(crate) use names::is_migration_history;
 use profile::Profile;
 pub use ranking::{
-    CostPart, Evaluation, Grounds, KeyUse, LargeTenant, Measure, Overload, PricedPlan, Ranking,
-    Relief, Rival,
+    ColumnFacts, CostPart, Evaluation, Grounds, KeyUse, LargeTenant, Measure, Overload, PricedPlan,
+    Ranking, Relief, Rival, Spread, TenantLoad,
 };
 pub use size::Size;
 use space::Space;

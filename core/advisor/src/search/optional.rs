@@ -15,8 +15,8 @@
 use super::domains::Domains;
 use super::names;
 use super::profile::{Link, Profile};
-use crate::access::ColumnId;
 use crate::access::names::column_words;
+use crate::access::{Access, Binding, ColumnId, Operation};
 use crate::model::{Relation, Table};
 use alloc::collections::BTreeMap;
 
@@ -93,6 +93,25 @@ pub(super) fn is_always_set(profile: &Profile<'_>, domains: &Domains, id: Column
         None => profile.not_null_use == NotNullUse::Never,
     };
     column.not_null || (has_no_nulls && !is_optional(profile, domains, id))
+}
+
+/// Whether a sampled INSERT gives a column the value NULL.
+pub(super) fn is_inserted_as_null(profile: &Profile<'_>, id: ColumnId) -> bool {
+    let is_insert =
+        |access: &&Access| access.table == id.table && access.operation == Operation::Insert;
+    profile.sample.iter().copied().flatten().any(|call| {
+        let Some(shape) = profile.shape(call) else { return false };
+        let is_null = |&position: &usize| {
+            call.arguments.get(position).is_some_and(|value| value.eq_ignore_ascii_case("null"))
+        };
+        shape.accesses.iter().filter(is_insert).any(|access| {
+            match shape.binding(access, id.column) {
+                Binding::Parameter(position) => is_null(position),
+                Binding::List(positions) => positions.iter().any(is_null),
+                _ => false,
+            }
+        })
+    })
 }
 
 /// Whether every row of `table` is expected to have a parent through `link`.

@@ -19,6 +19,7 @@ use super::cost::{CostModel, State};
 use super::ranking::Overload;
 use super::size::Size;
 use super::space::Key;
+use super::traffic::Traffic;
 use crate::model::{Placement, Target};
 use crate::sizing::{Load, LoadShare};
 use alloc::{collections::BTreeMap, vec::Vec};
@@ -130,12 +131,13 @@ impl CostModel<'_> {
         if load.overloads_server(LoadShare { data: data_share, traffic: 0.0 }, growth) {
             return Some(Overload::WholeTables { data_share });
         }
-        self.hot_tables(state).into_iter().find_map(|table| {
-            let share = self.tenant_load(state, table);
+        let traffic = self.traffic(state);
+        self.hot_tables(state, &traffic, |_| true).into_iter().find_map(|table| {
+            let tenant = self.tenant_load(state, self.key(state, table)?, &traffic);
             // A tenant can be isolated later, but the migration first puts it on a shared shard.
-            let is_too_large = load.overloads_server(share, growth)
-                || load.overloads_server(share.with_rest_spread(options.shards), 1.0);
-            is_too_large.then_some(Overload::Tenant { table, share })
+            let is_too_large = load.overloads_server(tenant.server, growth)
+                || load.overloads_server(tenant.shard, 1.0);
+            is_too_large.then_some(Overload::Tenant { table, share: tenant.own })
         })
     }
 
@@ -145,13 +147,21 @@ impl CostModel<'_> {
         bytes.zip(load.bytes).map_or(0.0, |(bytes, total)| bytes / total.max(1.0))
     }
 
-    /// For each group of the design that has a hot value, the most important table that shows it.
-    fn hot_tables(&self, state: &[usize]) -> Vec<usize> {
+    /// For each group of the design that has a hot value, the most important table that shows it
+    /// and whose key `is_eligible`.
+    pub(super) fn hot_tables(
+        &self,
+        state: &[usize],
+        traffic: &Traffic,
+        is_eligible: impl Fn(&Key) -> bool,
+    ) -> Vec<usize> {
+        let shards = self.space.profile.shards();
         let mut by_group: BTreeMap<usize, usize> = BTreeMap::new();
         for table in 0..state.len() {
             if let Some(key) = self.key(state, table)
                 && key.backfill.is_none()
-                && self.space.hot_value_share(key).is_some()
+                && is_eligible(key)
+                && (self.space.hot_value_share(key).is_some() || traffic.has_hot_value(key, shards))
             {
                 let chosen = by_group.entry(key.group).or_insert(table);
                 if self.importance(table) >= self.importance(*chosen) {
@@ -160,31 +170,5 @@ impl CostModel<'_> {
             }
         }
         by_group.into_values().collect()
-    }
-
-    /// The share of the database that belongs to the hot value of `hot_table`, summed over the
-    /// tables of its group.
-    ///
-    /// If the input shows only the value's share of a table's rows or only that of its calls, the
-    /// other is taken to be equal. If it cannot show either, because the key has no statistics and
-    /// no statement searches by it, the table is taken to resemble `hot_table`.
-    pub(super) fn tenant_load(&self, state: &[usize], hot_table: usize) -> LoadShare {
-        let (space, profile) = (self.space, &self.space.profile);
-        let mut load = LoadShare::default();
-        let Some(hot_key) = self.key(state, hot_table) else { return load };
-        let assumed_share = space.hot_value_share(hot_key).unwrap_or(0.0);
-        for table in 0..state.len() {
-            let key = self.key(state, table).filter(|key| key.group == hot_key.group);
-            let Some(key) = key else { continue };
-            let risk = &profile.risks[key.origin.table][key.origin.column];
-            // A log that searches by the key and shows no hot value is evidence that there is none.
-            let is_logged = profile.is_traced() && profile.column_usage(key.origin).filters > 0.0;
-            let fallback = if is_logged { 0.0 } else { assumed_share };
-            let rows = risk.largest_row_share.or(risk.largest_call_share).unwrap_or(fallback);
-            let calls = risk.largest_call_share.unwrap_or(rows);
-            load.data += rows * space.data_shares[table];
-            load.traffic += calls * profile.share(profile.usage[table].calls);
-        }
-        load
     }
 }

@@ -7,7 +7,7 @@
 use super::size::Size;
 use crate::model::{Candidate, Evidence, KeyCandidate, Placement, Route};
 use crate::sizing::LoadShare;
-use alloc::{string::String, vec::Vec};
+use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
 /// The designs that the search recommends, and the keys that it considered.
 #[derive(Clone, Debug, Default)]
@@ -64,10 +64,10 @@ pub struct Grounds {
     pub data_share: f64,
     /// How statements use the key; `None` if the table has no key, or no statement searches it.
     pub key_use: Option<KeyUse>,
-    /// The columns by which nearly all searches of the table filter or join.
-    pub always_searched: Vec<String>,
-    /// The columns by which no search filters or joins; empty if no statement searches the table.
-    pub never_searched: Vec<String>,
+    /// The calls that read, update or delete rows of the table.
+    pub searches: f64,
+    /// By name, the facts about each column of the table.
+    pub columns: BTreeMap<String, ColumnFacts>,
     /// A column that the key depends on, and that statements assign along with the whole row.
     pub written_back_column: Option<String>,
     /// The strongest relation between this table and another one of its co-location group.
@@ -80,6 +80,34 @@ pub struct Grounds {
     pub tie_margin: f64,
     /// Another placement that is nearly tied with the chosen one.
     pub rival: Option<Rival>,
+}
+
+impl Grounds {
+    /// An upper bound for the share of the table's searches that use every column of `key`; `None`
+    /// if there are no searches. No search uses a column that a backfill has yet to add.
+    pub(crate) fn search_share(&self, key: &[String]) -> Option<f64> {
+        let searches = |name: &String| self.columns.get(name).map_or(0.0, |column| column.searches);
+        let fewest = key.iter().map(searches).reduce(f64::min)?;
+        (self.searches > 0.0).then(|| fewest / self.searches)
+    }
+}
+
+/// The facts that the input shows about a column as a possible shard key.
+#[derive(Clone, Copy, Debug)]
+pub struct ColumnFacts {
+    /// The part of `Grounds::searches` that filters or joins by the column.
+    pub searches: f64,
+    pub spread: Spread,
+}
+
+/// How evenly a column's values would divide a table among the shards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Spread {
+    Unknown,
+    Even,
+    /// One value has so many rows or calls that it unbalances the shards.
+    HotValue,
+    FewValues,
 }
 
 /// The calls that read, update or delete rows of a table, and the part that its key serves. For a
@@ -107,11 +135,25 @@ pub struct Rival {
 pub struct LargeTenant {
     /// The position of the most important table in which the tenant is large.
     pub table: usize,
-    /// The tenant's share of that table's rows or calls.
-    pub table_share: f64,
-    /// The tenant's estimated share of the whole database, by which its server is sized.
-    pub load_share: LoadShare,
+    pub load: TenantLoad,
     pub relief: Relief,
+}
+
+/// The shares of the whole database by which the servers for a tenant are sized. A share of the
+/// traffic is one of all calls. A call counts on each server that it reaches, so the shares of the
+/// servers add up to more than 1 if calls scatter.
+#[derive(Clone, Copy, Debug)]
+pub struct TenantLoad {
+    /// The tenant's bytes and calls in the tables that have its key.
+    pub own: LoadShare,
+    /// The further calls of its transactions, which use only other tables.
+    pub calls_elsewhere: f64,
+    /// The load of a server that holds only the tenant.
+    pub server: LoadShare,
+    /// The load of the hashed shard that holds the tenant until it moves.
+    pub shard: LoadShare,
+    /// The traffic of an average shard until then.
+    pub mean_shard_traffic: f64,
 }
 
 /// The effect of isolating a tenant. All numbers are shares of the whole database's `measure`.

@@ -135,3 +135,18 @@ fn the_switch_requires_the_application_to_supply_the_backfilled_keys() {
         assert!(!visits("").file(target, "runbook.md").contains("Do not switch"));
     }
 }
+
+#[test]
+fn the_remedy_for_a_lost_constraint_suits_the_size_of_the_table() {
+    let mut case = sharded_by_first_column(
+        "create table invoices (id int primary key, number int not null,
+            carrier int not null references carriers, unique (number, carrier));
+        create table carriers (id int primary key);",
+    );
+    for (bytes, may_stay_whole) in [(1_000_000, true), (200_000_000_000, false)] {
+        case.schema.tables.iter_mut().for_each(|table| table.bytes = Some(bytes));
+        let repair = repairs(&case, Target::Postgres, "(number, carrier)");
+        assert!(repair.contains("--pin invoices=carrier"), "{repair}");
+        assert_eq!(repair.contains("unsharded"), may_stay_whole, "{repair}");
+    }
+}

@@ -11,6 +11,7 @@ mod safety;
 mod scale;
 mod seeds;
 mod targets;
+mod tenant_share;
 mod viability;
 mod whole_rows;
 

@@ -1,8 +1,13 @@
 //! Pins, invalid options and the order after simulation.
 
-use super::{applications::SAAS, assert_advice, best, input};
+use super::large_tenant::invoicing;
+use super::safety::{MARKET, MARKET_CALLS, WIKI, forum};
+use super::tenant_share::freight;
+use super::{applications::SAAS, assert_advice, best, corpus, input, outline};
 use shardlab_advisor::Advisor;
-use shardlab_advisor::model::{Options, Pin, Placement};
+use shardlab_advisor::model::{Input, Options, Pin, Placement, Target};
+use shardlab_test_scale::corpora;
+use std::path::Path;
 
 fn key(table: &str, columns: &str) -> Pin {
     let key = Some(columns.split_terminator(',').map(String::from).collect());
@@ -59,4 +64,93 @@ fn invalid_options_are_explained() {
         let options = Options { shards, growth: Some(growth), ..Options::default() };
         assert!(Advisor::new(input(SAAS, &[]), options).is_err());
     }
+}
+
+/// Only `stops` can copy `org_id` through references that are never NULL.
+const DOCUMENTS: &str = "
+    create table orgs (id bigserial primary key);
+    create table loads (id bigserial primary key, org_id bigint not null references orgs);
+    create table invoices (id bigserial primary key, org_id bigint not null references orgs);
+    create table stops (id bigserial primary key, load_id bigint not null references loads);
+    create table documents (id uuid primary key, load_id bigint references loads,
+        invoice_id bigint references invoices, body bytea);
+    create table photos (id uuid primary key, load_id bigint references loads, body bytea);
+    create table scans (id uuid primary key, document_id uuid not null references documents,
+        body bytea);
+    create table stop_notes (id uuid primary key, photo_id uuid references photos,
+        stop_id bigint not null references stops);";
+
+#[test]
+fn only_a_pinned_chain_passes_an_optional_reference() {
+    for (pinned_table, expected) in [
+        ("stops", vec!["stop_notes", "stops"]),
+        ("stop_notes", vec!["stop_notes", "stops"]),
+        ("photos", vec!["photos", "stop_notes", "stops"]),
+        ("scans", vec!["documents", "scans", "stop_notes", "stops"]),
+    ] {
+        let options = Options { pins: vec![key(pinned_table, "org_id")], ..Options::default() };
+        let advisor = Advisor::new(input(DOCUMENTS, &[]), options).unwrap();
+        let keys = advisor.ranking.keys.iter();
+        let offered = keys.filter(|key| key.needs_backfill && key.key == ["org_id"]);
+        let tables: Vec<&str> = offered.map(|key| key.table.as_str()).collect();
+        assert_eq!(tables, expected, "{pinned_table}");
+        assert_advice(&advisor, &format!("{pinned_table}=+org_id"));
+    }
+}
+
+/// Pins each table in turn as `--pin` would, and returns the pins that change the design.
+fn pins_that_change_the_design(input: &Input, target: Target) -> Vec<String> {
+    let design = |pins: Vec<Pin>| {
+        let options = Options { target, pins, ..Options::default() };
+        best(&Advisor::new(input.clone(), options).unwrap()).clone()
+    };
+    let unpinned = design(Vec::new());
+    let changes = unpinned.tables.iter().filter_map(|table| {
+        let pin = if table.placement.has_key() {
+            key(&table.table, &table.key.join(","))
+        } else {
+            placed(&table.table, table.placement)
+        };
+        let pinned = design(vec![pin]);
+        let (before, mut after) = (outline(&unpinned), outline(&pinned));
+        after.retain(|choice| !before.contains(choice));
+        (pinned != unpinned).then(|| format!("{target:?}: pinning {} gives {after:?}", table.table))
+    });
+    changes.collect()
+}
+
+#[test]
+fn pinning_a_table_to_its_placement_changes_nothing() {
+    let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../static/advisor");
+    let example = |name: &str| corpus::read(&examples.join(name), &corpus::ALL_FILES);
+    let schemas = [
+        DOCUMENTS,
+        SAAS,
+        WIKI,
+        &forum("favorite_team_id int"),
+        include_str!("../export/fixtures/agency.sql"),
+        include_str!("../verify/schema.sql"),
+    ];
+    let mut inputs = vec![input(MARKET, &MARKET_CALLS), invoicing(45), freight(true)];
+    inputs.extend(schemas.map(|schema| input(schema, &[])));
+    inputs.extend(["helpdesk", "shop", "social"].map(example));
+    let mut changes = Vec::new();
+    for input in &inputs {
+        for target in [Target::Postgres, Target::Citus, Target::Cassandra] {
+            changes.extend(pins_that_change_the_design(input, target));
+        }
+    }
+    assert!(changes.is_empty(), "{changes:#?}");
+}
+
+#[test]
+#[ignore = "full tier: reads the corpus"]
+fn pinning_a_real_table_to_its_placement_changes_nothing() {
+    let Some(schemas) = corpora::find_or_skip("schemas") else { return };
+    let mut changes = Vec::new();
+    for case in corpus::CASES {
+        let input = corpus::read(&schemas.join(case), &["schema.sql"]);
+        changes.extend(pins_that_change_the_design(&input, Target::Postgres));
+    }
+    assert!(changes.is_empty(), "{changes:#?}");
 }

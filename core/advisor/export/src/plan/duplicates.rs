@@ -8,12 +8,17 @@
 
 use super::unique::is_plain;
 use super::{Lookup, PlannedTable, contains_all, partitions_every_table, prefixed};
-use alloc::{format, string::String};
-use shardlab_advisor_model::{Index, Target};
+use alloc::{format, string::String, vec::Vec};
+use shardlab_advisor_model::{Column, Index, Kind, Table, Target};
+
+/// A larger table is not offered to stay on one shard, since that would defeat the sharding.
+const MAX_UNSHARDED_BYTES: f64 = 10e9;
 
 /// A unique index that gains the shard key.
 pub(super) struct Widening<'a> {
     pub table: &'a PlannedTable,
+    /// The table before any repair, with its size and all its foreign keys.
+    pub source: &'a Table,
     pub declared: &'a Index,
     /// Whether no two rows of the table have the same shard key.
     pub is_key_unique: bool,
@@ -132,11 +137,43 @@ impl Widening<'_> {
         if partitions_every_table(self.target) {
             return format!("To prevent duplicates, {CLAIM}, with a conditional write.");
         }
+        let intro = "A global index cannot enforce this constraint.";
+        let pins: Vec<String> = self.key_pin().into_iter().chain(self.unsharded_pin()).collect();
+        if pins.is_empty() {
+            return format!("{intro} To prevent duplicates, {CLAIM}.");
+        }
         format!(
-            "A global index cannot enforce this constraint. To keep it, pin the table as \
-             unsharded, in the page's list of tables or with --pin {}=unsharded. Otherwise, \
-             {CLAIM}.",
-            self.table.name
+            "{intro} To keep it, {}. You can also pin in the page's list of tables, and the new \
+             report shows the cost. Otherwise, {CLAIM}.",
+            pins.join(", or ")
         )
+    }
+
+    /// The advice to shard by a column of the constraint, so that duplicates meet on one shard.
+    /// Returns `None` if no column could be a key. A reference is best, as it names an owner.
+    fn key_pin(&self) -> Option<String> {
+        let can_be_key = |column: &&Column| {
+            let has_unsuitable_type = matches!(
+                column.kind,
+                Kind::Boolean | Kind::Enum | Kind::Json | Kind::Array | Kind::Float | Kind::Other
+            );
+            column.not_null && column.generated.is_none() && !has_unsuitable_type
+        };
+        let is_reference = |column: &Column| {
+            self.source.foreign_keys.iter().any(|key| key.columns.contains(&column.name))
+        };
+        let columns = self.table.columns_named(&self.declared.columns).filter(can_be_key);
+        let name = &columns.min_by_key(|column| !is_reference(column))?.name;
+        // A trailing comma tells a column from the placement of the same name.
+        let comma = if matches!(name.as_str(), "reference" | "unsharded") { "," } else { "" };
+        Some(format!("shard by {name} with --pin {}={name}{comma}", self.table.name))
+    }
+
+    /// The advice to leave the table whole; `None` if it is known to be too large for that.
+    fn unsharded_pin(&self) -> Option<String> {
+        let is_large =
+            self.source.estimated_bytes().is_some_and(|bytes| bytes > MAX_UNSHARDED_BYTES);
+        (!is_large)
+            .then(|| format!("use --pin {}=unsharded if the table stays small", self.table.name))
     }
 }

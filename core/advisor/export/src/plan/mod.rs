@@ -145,7 +145,7 @@ impl Plan {
             features::repair(table, target);
             unique::ensure_primary_key(table, target);
             lookups::add(table, target, &mut names);
-            unique::repair(table, target);
+            unique::repair(table, declared, target);
             table.name_indexes(&mut names);
         }
         unexported::report(&mut plan);

@@ -19,7 +19,7 @@ use super::{Plan, PlannedTable, contains_all, partitions_every_table, prefixed, 
 use crate::fragment::has_index_column;
 use crate::quote::identifiers;
 use alloc::{format, string::String, vec};
-use shardlab_advisor_model::{Column, Index, Kind, RefusedConstraint, Target};
+use shardlab_advisor_model::{Column, Index, Kind, RefusedConstraint, Table, Target};
 
 /// Promotes a unique constraint, or adds a column, where the target needs a primary key.
 pub(super) fn ensure_primary_key(table: &mut PlannedTable, target: Target) {
@@ -66,8 +66,8 @@ pub(super) fn describe(index: &Index) -> String {
     format!("{kind} ({key}){}", predicate.unwrap_or_default())
 }
 
-/// Keeps, widens or drops each unique index of a table.
-pub(super) fn repair(table: &mut PlannedTable, target: Target) {
+/// Keeps, widens or drops each unique index of a table. `source` is the table before any repair.
+pub(super) fn repair(table: &mut PlannedTable, source: &Table, target: Target) {
     let primary = table.primary_key().to_vec();
     // The columns of the primary key must stay NOT NULL even if the key itself is replaced.
     for column in &mut table.columns {
@@ -95,7 +95,7 @@ pub(super) fn repair(table: &mut PlannedTable, target: Target) {
         } else if is_accepted(table.shard_key(), &index, target) {
             table.indexes.push(index);
         } else {
-            lead_with_key(table, index, is_key_unique, target);
+            lead_with_key(table, source, index, is_key_unique, target);
         }
     }
     if !speaks_postgres(target) {
@@ -135,7 +135,13 @@ fn is_accepted(key: &[String], index: &Index, target: Target) -> bool {
 
 /// Replaces a unique index with one that starts with the shard key. An index on the original
 /// columns stays for the queries that lack the key.
-fn lead_with_key(table: &mut PlannedTable, index: Index, is_key_unique: bool, target: Target) {
+fn lead_with_key(
+    table: &mut PlannedTable,
+    source: &Table,
+    index: Index,
+    is_key_unique: bool,
+    target: Target,
+) {
     let is_nullable = table.is_nullable(table.shard_key());
     // A primary key cannot include a column that may be NULL.
     let mut widened = Index { is_primary: index.is_primary && !is_nullable, ..index.clone() };
@@ -153,7 +159,7 @@ fn lead_with_key(table: &mut PlannedTable, index: Index, is_key_unique: bool, ta
         Target::MongoDb => "A unique index must start with the shard key.",
         _ => "The target places rows by the first columns of the primary key.",
     };
-    let widening = Widening { table, declared: &index, is_key_unique, target };
+    let widening = Widening { table, source, declared: &index, is_key_unique, target };
     let repair = widening.repair(&describe(&widened));
     table.record_repair(&describe(&index), reason, &repair);
     // The old index stays unique in two cases. CockroachDB enforces it across nodes. In PostgreSQL,

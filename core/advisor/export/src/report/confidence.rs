@@ -98,7 +98,6 @@ pub(super) fn isolation(report: &Report) -> Option<Section> {
     } else {
         ("Consider a server for the largest tenant", format!("An alternative: {}", advice.design))
     };
-    let blocks =
-        vec![Block::Paragraph(advice.explanation.clone()), Block::Findings(steps.collect())];
+    let blocks = vec![Block::Paragraph(advice.explanation.clone()), Block::Steps(steps.collect())];
     Some(Section::new("isolation", ReportPart::NextSteps, title.into(), blocks).with_note(note))
 }

@@ -54,8 +54,8 @@ const METRICS: [Metric; 6] = [
     Metric {
         term: Term {
             label: "Busiest shard / mean",
-            definition: "The calls of the busiest shard, divided by those of an average shard. An \
-                even spread gives 1.",
+            definition: "The calls of the busiest shard, divided by those of an average shard. A \
+                call counts on every shard that it reaches. An even spread gives 1.",
         },
         value: |metrics| metrics.load_skew,
         format: expected_ratio,
@@ -74,8 +74,9 @@ const METRICS: [Metric; 6] = [
     Metric {
         term: Term {
             label: "Largest tenant",
-            definition: "The largest share of the rows or calls that belongs to one value of the \
-                shard key. Adding shards does not divide it.",
+            definition: "The share of all calls or of all rows, whichever is larger, that one key \
+                value has in the tables with its key. A call without the key counts for the value \
+                that its transaction names. Adding shards does not divide a tenant.",
         },
         value: |metrics| metrics.largest_tenant_share,
         format: percent,
@@ -85,7 +86,8 @@ const METRICS: [Metric; 6] = [
         term: Term {
             label: "Throughput / one server (model)",
             definition: "The rate of calls at which the busiest shard saturates, as a multiple of \
-                one server's. This comes from a model, not from a measurement.",
+                one server's, once any isolated tenant has moved. This comes from a model, not \
+                from a measurement.",
         },
         value: |metrics| metrics.saturation_throughput,
         format: expected_ratio,

@@ -72,6 +72,8 @@ enum Block {
         rows: Vec<Row>,
     },
     Findings(Vec<Finding>),
+    /// The steps of a procedure. Unlike other findings, none may be left out.
+    Steps(Vec<Finding>),
 }
 
 /// A technical term. HTML shows its definition on hover and on focus.

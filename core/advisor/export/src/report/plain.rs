@@ -9,6 +9,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_advisor_model::Basis;
+use shardlab_base::number::pluralize;
 
 const WIDTH: usize = 100;
 const MAX_FINDINGS: usize = 10;
@@ -81,6 +82,7 @@ impl Writer {
             Block::Headlines(headlines) => {
                 for Headline { term, value } in headlines {
                     self.line(&format!("{}: {value}", term.label));
+                    self.wrap("  ", term.definition);
                 }
             }
             Block::Diagram(groups) => {
@@ -91,7 +93,8 @@ impl Writer {
             }
             Block::RouteBar(shares) => self.route_bars(shares),
             Block::Statements(RouteShare { route, share }, findings) => {
-                self.line(&format!("{}: {}", route.label(), share_of_calls(*share)));
+                let statements = pluralize(findings.len(), "statement");
+                self.line(&format!("{}: {statements}, {}", route.label(), share_of_calls(*share)));
                 self.findings(findings);
             }
             Block::Table { header, rows } => {
@@ -101,6 +104,7 @@ impl Writer {
                 self.table(&Vec::from_iter(rows));
             }
             Block::Findings(findings) => self.findings(findings),
+            Block::Steps(steps) => steps.iter().for_each(|step| self.finding(step)),
         }
     }
 
@@ -112,13 +116,16 @@ impl Writer {
         self.table(&Vec::from_iter(shares.iter().map(row)));
     }
 
+    fn finding(&mut self, Finding { title, sql, explanation, remedy }: &Finding) {
+        let parts = [title, sql, explanation, remedy].into_iter().filter(|part| !part.is_empty());
+        for (index, part) in parts.enumerate() {
+            self.wrap(if index == 0 { "- " } else { "  " }, part);
+        }
+    }
+
     fn findings(&mut self, findings: &[Finding]) {
-        for Finding { title, sql, explanation, remedy } in findings.iter().take(MAX_FINDINGS) {
-            let parts =
-                [title, sql, explanation, remedy].into_iter().filter(|part| !part.is_empty());
-            for (index, part) in parts.enumerate() {
-                self.wrap(if index == 0 { "- " } else { "  " }, part);
-            }
+        for finding in findings.iter().take(MAX_FINDINGS) {
+            self.finding(finding);
         }
         let hidden = findings.len().saturating_sub(MAX_FINDINGS);
         if hidden > 0 {

@@ -16,10 +16,13 @@ use super::{decimal, percent};
 use crate::Advisor;
 use crate::export::quote::{identifier, mysql_identifier, postgres_literal};
 use crate::model::{IsolationAdvice, IsolationStep, TableDesign, Target};
-use crate::search::{LargeTenant, Measure, Relief};
+use crate::search::{LargeTenant, LoadShare, Measure, Relief};
 use crate::sizing::Load;
 use alloc::{format, string::String, vec, vec::Vec};
 use shardlab_capacity::format_bytes;
+
+/// A smaller share of the calls would not show in a percentage.
+const MIN_VISIBLE_SHARE: f64 = 0.0005;
 
 /// The advice for the best design that has a large tenant; `None` if none has.
 pub(super) fn advice(advisor: &Advisor) -> Option<IsolationAdvice> {
@@ -30,12 +33,13 @@ pub(super) fn advice(advisor: &Advisor) -> Option<IsolationAdvice> {
     })?;
     let placed = &candidate.design.tables[tenant.table];
     let mut sentences = vec![
-        gain(placed, tenant.relief, advisor.options.shards),
-        fit(&advisor.load, &tenant, &placed.table),
+        size(placed, &tenant),
+        gain(&tenant, advisor.options.shards),
+        fit(advisor, tenant.load.server),
     ];
     // CockroachDB splits the tenant's ranges as they fill, so no node has to hold all of them.
     if advisor.options.target != Target::CockroachDb {
-        sentences.push(before_the_move(&advisor.load, &tenant, advisor.options.shards));
+        sentences.push(before_the_move(advisor, tenant.load.shard));
     }
     sentences.extend([
         "The throughput assumes the move and a large enough server, whereas the other figures and \
@@ -61,32 +65,65 @@ fn validation(target: Target) -> &'static str {
     }
 }
 
-/// Says how far the move lowers the load on the busiest of the shared shards.
-fn gain(placed: &TableDesign, relief: Relief, shards: usize) -> String {
-    let unit = match relief.measure {
+/// A phrase such as "40.0 % of all calls", for the share that the report calls the largest tenant.
+pub(super) fn describe_tenant(relief: Relief) -> String {
+    format!("{} of all {}", percent(relief.tenant_share), unit(relief.measure))
+}
+
+fn unit(measure: Measure) -> &'static str {
+    match measure {
         Measure::Rows => "rows",
         Measure::Calls => "calls",
+    }
+}
+
+/// Says how large the tenant is, and what that figure counts.
+fn size(placed: &TableDesign, tenant: &LargeTenant) -> String {
+    let (table, key, share) = (&placed.table, &placed.key[0], describe_tenant(tenant.relief));
+    let mut text = format!("One value of {table}.{key} has {share}, and hashing cannot divide it.");
+    if tenant.relief.measure == Measure::Calls {
+        text +=
+            " These are its calls on the tables with its key, including those that lack the key.";
+        let elsewhere = tenant.load.calls_elsewhere;
+        if elsewhere >= MIN_VISIBLE_SHARE {
+            let all = percent(tenant.relief.tenant_share + elsewhere);
+            text += &format!(" With its calls on other tables, it makes {all}.");
+        }
+    }
+    text
+}
+
+/// Says how far the move lowers the load on the busiest of the shared shards. The ratio to the mean
+/// is the one that the report's figures show.
+fn gain(tenant: &LargeTenant, shards: usize) -> String {
+    let Relief { measure, busiest_before, busiest_after, .. } = tenant.relief;
+    let even_share = 1.0 / shards as f64;
+    let (adjective, mean) = match measure {
+        Measure::Rows => ("fullest", even_share),
+        Measure::Calls => ("busiest", tenant.load.mean_shard_traffic),
+    };
+    let overlap = if mean > even_share + MIN_VISIBLE_SHARE {
+        " A call that scatters counts on every server, so these shares add up to more than 100 %."
+    } else {
+        ""
     };
     format!(
-        "One value of {}.{} has {} of all {unit}, and hashing cannot divide it. Moving it to a \
-         further server takes the busiest of the {shards} shared shards from about {} of the \
-         {unit} to about {}, without a finer key that would spread every tenant over all shards.",
-        placed.table,
-        placed.key[0],
-        percent(relief.tenant_share),
-        percent(relief.busiest_before),
-        percent(relief.busiest_after),
+        "The {adjective} of the {shards} shards gets about {} of all {}, which is {:.2} times the \
+         mean of {}. Moving the tenant to a further server lowers that to about {}, \
+         without a finer key that would spread every tenant over all shards.{overlap}",
+        percent(busiest_before),
+        unit(measure),
+        busiest_before / mean,
+        percent(mean),
+        percent(busiest_after),
     )
 }
 
-/// Says whether one server can hold the tenant at the planning horizon.
-fn fit(load: &Load, tenant: &LargeTenant, table: &str) -> String {
-    let (own_load, growth) = (load.part(tenant.load_share), load.assumptions.growth);
-    let size = format!(
-        "Its share of {table} alone is {}. Over all tables with its key, it has {}.",
-        percent(tenant.table_share),
-        describe_share(tenant.load_share)
-    );
+/// Says whether a server can bear its `share` of the load at the planning horizon.
+fn fit(advisor: &Advisor, share: LoadShare) -> String {
+    let load = &advisor.load;
+    let (own_load, growth) = (load.part(share), load.assumptions.growth);
+    let size = format!("The further server gets {}.", describe_share(advisor, share));
     if load.is_known()
         && let Some(server) = server_for(&own_load, growth)
     {
@@ -94,7 +131,7 @@ fn fit(load: &Load, tenant: &LargeTenant, table: &str) -> String {
     }
     match missing_input(load).filter(|_| !own_load.needs_shards(growth)) {
         Some(request) => format!(
-            "This works only if one server can hold the tenant, which the input does not show, so \
+            "{size} This works only if one server can bear that, which the input does not show, so \
              the ranking does not count on it. {request}"
         ),
         None => format!(
@@ -115,8 +152,8 @@ fn server_for(load: &Load, multiple: f64) -> Option<String> {
 }
 
 /// Sizes the hashed shard that holds the tenant, and its part of the others, until the move.
-fn before_the_move(load: &Load, tenant: &LargeTenant, shards: usize) -> String {
-    let share = tenant.load_share.with_rest_spread(shards);
+fn before_the_move(advisor: &Advisor, share: LoadShare) -> String {
+    let load = &advisor.load;
     let size = load.complete_bytes().map(|bytes| format_bytes(bytes * share.data));
     let need = match server_for(&load.part(share), 1.0) {
         None if load.overloads_server(share, 1.0) => {
@@ -130,7 +167,7 @@ fn before_the_move(load: &Load, tenant: &LargeTenant, shards: usize) -> String {
     format!(
         "Plan for the tenant before the migration, which copies it to one of the shared shards. \
          That one then has {}{}. {need}.",
-        describe_share(share),
+        describe_share(advisor, share),
         size.map(|size| format!(", and stores {size} today")).unwrap_or_default()
     )
 }

@@ -97,7 +97,7 @@ fn block(block: &Block) -> String {
         Block::RouteBar(shares) => route_bar::render(shares),
         Block::Statements(share, items) => statements(*share, items),
         Block::Table { header, rows } => table(header, rows),
-        Block::Findings(items) => findings(items),
+        Block::Findings(items) | Block::Steps(items) => findings(items),
     }
 }
 
