@@ -139,8 +139,8 @@ impl<'a> KeyReview<'a> {
         let tenant = self.advisor.ranking.evaluations[0].large_tenant?;
         (self.design.tables[tenant.table].group == group).then(|| {
             format!(
-                "The largest tenant has {}. More shards will not divide it; give it a server of its \
-                 own, or split it by a second column.",
+                "The largest tenant has {}. More shards will not divide it; give it a server of \
+                 its own, or split it by a second column.",
                 describe_tenant(tenant.relief)
             )
         })

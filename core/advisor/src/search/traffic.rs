@@ -256,16 +256,16 @@ impl CostModel<'_> {
             traffic.sampled_calls += 1.0;
             traffic.first_shard_calls += f64::from(accesses.iter().any(is_unsharded));
 
-            let mut uses = self.group_uses(state, &accesses);
+            let mut by_group = self.group_uses(state, &accesses);
             for (&group, hashes) in named {
                 let Some(hash) = only_value(hashes) else { continue };
-                if let Some(used) = uses.get_mut(&group) {
+                if let Some(used) = by_group.get_mut(&group) {
                     used.values.insert(hash);
                 } else {
                     traffic.values.entry(GroupValue { group, hash }).or_default().elsewhere += 1.0;
                 }
             }
-            for (&group, used) in &uses {
+            for (&group, used) in &by_group {
                 traffic.add(group, used, concentrations[call.template]);
             }
         }
@@ -277,7 +277,7 @@ impl CostModel<'_> {
         state: &[usize],
         accesses: &[SampledAccess<'_>],
     ) -> BTreeMap<usize, GroupUse> {
-        let mut uses: BTreeMap<usize, GroupUse> = BTreeMap::new();
+        let mut by_group: BTreeMap<usize, GroupUse> = BTreeMap::new();
         for sampled in accesses {
             let table = sampled.access.table;
             let Some(key) = self.key(state, table) else { continue };
@@ -286,11 +286,11 @@ impl CostModel<'_> {
                 _ if self.creates_value(sampled, key) => continue,
                 _ => Vec::new(),
             };
-            let used = uses.entry(key.group).or_default();
+            let used = by_group.entry(key.group).or_default();
             used.tables.insert(table);
             used.values.extend(values);
         }
-        uses
+        by_group
     }
 
     /// Whether an access inserts a row with a unique key, which no existing value can own.

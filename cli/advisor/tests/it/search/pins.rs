@@ -131,7 +131,8 @@ fn pinning_a_table_to_its_placement_changes_nothing() {
         include_str!("../export/fixtures/agency.sql"),
         include_str!("../verify/schema.sql"),
     ];
-    let mut inputs = vec![input(MARKET, &MARKET_CALLS), invoicing(45), freight(true)];
+    let mut inputs =
+        vec![input(MARKET, &MARKET_CALLS), invoicing(45), freight(/* has_transactions */ true)];
     inputs.extend(schemas.map(|schema| input(schema, &[])));
     inputs.extend(["helpdesk", "shop", "social"].map(example));
     let mut changes = Vec::new();

@@ -69,7 +69,7 @@ fn calls_without_the_key_count_for_the_tenant() {
 
 #[test]
 fn every_part_of_the_report_has_the_same_figures() {
-    let report = by_shop(freight(true)).report();
+    let report = by_shop(freight(/* has_transactions */ true)).report();
     let estimated = &report.candidates[0].estimated;
     let tenant = format!("has {} of all calls", percent(estimated.largest_tenant_share.unwrap()));
     let skew = estimated.load_skew.unwrap();

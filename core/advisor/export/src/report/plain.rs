@@ -94,7 +94,11 @@ impl Writer {
             Block::RouteBar(shares) => self.route_bars(shares),
             Block::Statements(RouteShare { route, share }, findings) => {
                 let statements = pluralize(findings.len(), "statement");
-                self.line(&format!("{}: {statements}, {}", route.label(), share_of_calls(*share)));
+                self.line(&format!(
+                    "{}: {}, in {statements}",
+                    route.label(),
+                    share_of_calls(*share)
+                ));
                 self.findings(findings);
             }
             Block::Table { header, rows } => {
