@@ -113,7 +113,7 @@ impl Format for Csv {
                 }
                 Layout::Rows(source) => {
                     let row = || record.iter().map(|field| parse_cell(field)).collect();
-                    contents.rows.add(source, &record[..], row);
+                    contents.rows.add(source, record, row);
                     if let Some(rows) = contents.rows.by_source.get_mut(source) {
                         let nulls = (0..record.len()).filter(|field| is_null(&record[*field]));
                         rows.null_positions.extend(nulls);
