@@ -23,6 +23,27 @@ pub(super) fn run(case: &Case, script: &str) {
     assert!(output.trim_end().ends_with(LAST_LINE), "{output}");
 }
 
+/// Runs a script on a source with this schema. A table is sharded by its first column, unless its
+/// name begins with another placement. A backfilled table gets the key `org` of its first parent.
+fn run_on_schema(schema: &str, script: &str) {
+    let mut case = sharded_by_first_column(schema);
+    for (placed, table) in case.design.tables.iter_mut().zip(&case.schema.tables) {
+        let with_placement =
+            |placement| TableDesign { table: table.name.clone(), placement, ..Default::default() };
+        match table.name.split('_').next() {
+            Some("reference") => *placed = with_placement(Placement::Reference),
+            Some("unsharded") => *placed = with_placement(Placement::Unsharded),
+            Some("backfilled") => {
+                placed.placement = Placement::Backfill;
+                placed.key = vec!["org".into()];
+                placed.backfill = Some(table.foreign_keys[0].clone());
+            }
+            _ => {}
+        }
+    }
+    run(&case, &format!("sql source \"$(cat <<'END'\n{schema}\nEND\n)\"\n{script}"));
+}
+
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn handles_awkward_situations() {
@@ -87,6 +108,42 @@ fn does_not_switch_while_inserts_lack_their_keys() {
 #[ignore = "full tier: needs PostgreSQL"]
 fn leaves_the_whole_gap_in_a_sequence() {
     run(&fixture(""), include_str!("fixtures/online/sequence-gap.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn does_not_switch_while_writes_have_wrong_keys() {
+    run(&fixture(""), include_str!("fixtures/online/wrong-keys.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn names_the_orphans_that_the_target_has_sent_back() {
+    run(&fixture(""), include_str!("fixtures/online/orphans.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn explains_a_stopped_subscription_and_notices_a_skipped_change() {
+    run(&fixture(""), include_str!("fixtures/online/stalls.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn keeps_the_rows_of_partitioned_tables() {
+    run_on_schema(
+        include_str!("fixtures/online/partitions.sql"),
+        include_str!("fixtures/online/partitions.sh"),
+    );
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn keeps_or_refuses_unusual_tables() {
+    run_on_schema(
+        include_str!("fixtures/online/unusual.sql"),
+        include_str!("fixtures/online/unusual.sh"),
+    );
 }
 
 #[test]

@@ -60,6 +60,7 @@ fn assert_fails(bug: &PlantedBug<'_>, failure: &str) {
 fn no_write_is_lost_under_hostile_names() {
     let Some(report) = rehearse(&advisor(fixture(HOSTILE)), None) else { return };
     assert!(report.passed);
+    assert!(report.to_string().contains("does not cover your partitioning"));
     let [forward, back] = &report.phases[..] else { panic!("a phase is missing") };
     for counts in [forward.on_source, forward.on_target, back.on_target, back.on_source] {
         assert!(counts.inserts > 0 && counts.updates > 0 && counts.deletes > 0);

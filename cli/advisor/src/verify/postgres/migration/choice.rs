@@ -111,7 +111,7 @@ impl Chooser<'_> {
             is_new.then(|| writes.update(image, &new))
         };
         let sql = match kind.operation {
-            Operation::Insert => writes.insert(image, self.supplies_keys),
+            Operation::Insert => writes.insert(image, self.supplies_keys, self.side),
             Operation::Update => update(&writes.plain_updates)?,
             Operation::KeyUpdate => update(&writes.key_updates)?,
             Operation::Delete if *is_referenced => return None,

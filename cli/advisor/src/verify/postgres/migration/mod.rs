@@ -53,6 +53,11 @@ const SETTLING_TIME: Duration = Duration::from_secs(2);
 const KEYS_NOTE: &str = "Note: after the copy, the writers supplied the backfilled keys. Your \
     application must do the same, or the switch is refused.";
 
+/// The advisor reads a partitioned table as one table, so it cannot tell whether this applies.
+const COVERAGE_NOTE: &str = "Note: the rehearsal's source has plain tables. It does not cover your \
+    partitioning, inheritance, triggers or functions, so also run the steps on a restored backup \
+    if you have any.";
+
 /// One of the two databases to which the application can write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Side {
@@ -143,6 +148,7 @@ fn run(
     progress("Loading the source");
     let source = &mut databases[0];
     let mut notes = source::load(source, experiment)?;
+    notes.push(COVERAGE_NOTE.into());
     if experiment.design.tables.iter().any(|table| table.backfill.is_some()) {
         notes.push(KEYS_NOTE.into());
     }

@@ -8,6 +8,7 @@
 //! An update or a delete names every value of its row. A later write therefore cannot hide the loss
 //! of an earlier one: it finds no row instead.
 
+use super::Side;
 use super::choice::Operation;
 use super::ledger::{Entry, Image};
 use crate::Result;
@@ -199,7 +200,7 @@ impl TableWrites {
 
     /// An INSERT that brings a deleted row back. With `supplies_key`, it takes a backfilled key
     /// from the parent row. Otherwise it leaves that key to the trigger, which only the source has.
-    pub(super) fn insert(&self, image: &Image, supplies_key: bool) -> String {
+    pub(super) fn insert(&self, image: &Image, supplies_key: bool, side: Side) -> String {
         let mut names = self.columns.clone();
         let mut values: Vec<_> = image.iter().map(literal).collect();
         if let Some(serial) = self.serial {
@@ -207,7 +208,8 @@ impl TableWrites {
         }
         if supplies_key && let Some(key) = &self.backfill {
             names.extend_from_slice(&key.columns);
-            values.extend(key.parent_key.iter().map(|column| self.inherit(key, column, image)));
+            let inherit = |column: &String| self.inherit(key, column, image, side);
+            values.extend(key.parent_key.iter().map(inherit));
         }
         let (names, values) = (identifiers(names), values.join(", "));
         format!(
@@ -217,15 +219,17 @@ impl TableWrites {
         )
     }
 
-    /// A subquery for a column of the row's parent.
-    fn inherit(&self, key: &InheritedKey, column: &str, image: &Image) -> String {
+    /// A subquery for a column of the row's parent. On the source, another writer may be changing
+    /// that column, and an outdated key would hold the switch back, so the parent is locked there.
+    fn inherit(&self, key: &InheritedKey, column: &str, image: &Image, side: Side) -> String {
         let Relation { parent, columns, parent_columns, .. } = &key.relation;
         let value =
             |name: &String| literal(&self.position(name).and_then(|column| image[column].clone()));
         let values = columns.iter().map(value).collect::<Vec<_>>().join(", ");
         let (column, parent, referenced) =
             (identifier(column), identifier(parent), identifiers(parent_columns));
-        format!("(SELECT {column} FROM {parent} WHERE ({referenced}) = ({values}) LIMIT 1)")
+        let lock = if side == Side::Source { " FOR SHARE" } else { "" };
+        format!("(SELECT {column} FROM {parent} WHERE ({referenced}) = ({values}) LIMIT 1{lock})")
     }
 }
 

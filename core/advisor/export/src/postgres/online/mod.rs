@@ -13,9 +13,9 @@
 //! `scripts`, each of which explains its part. They are best read in the order of the steps:
 //!
 //! 1. `backfill` adds the missing shard keys and lookup tables to the source, because a row filter
-//!    sees only the columns of its own row. See `migration-triggers.sql` and
-//!    `migration-backfill.sql`. Before that, `migration-behavior.sql` names what the target would
-//!    lack.
+//!    sees only the columns of its own row. See `migration-triggers.sql`, `migration-keys.sql`,
+//!    `migration-partitions.sql` and `migration-backfill.sql`. Before that,
+//!    `migration-behavior.sql` names what the target would lack.
 //! 2. `create` creates the target's tables, which refuse writes until the switch. See
 //!    `migration-fence.sql`.
 //! 3. `copy` starts replication, and waits until the shards have caught up. See
@@ -25,7 +25,8 @@
 //!    `migration-switch.sql`, and `migration-force.sql` for the case that a server is lost.
 //!    `migration-missing-keys.sql` holds the switch back until the application is ready for it. If
 //!    the source refuses a row of the target, `migration-conflicts.sql` finds the reason, and the
-//!    step `repair` in `migration-repair.sql` reopens the way back.
+//!    step `repair` in `migration-repair.sql` reopens the way back. `migration-stalls.sql` explains
+//!    other errors, and `migration-integrity.sql` finds the orphans that the target has sent back.
 //! 6. `clean-up` ends replication and removes the helpers. See `migration-clean-up.sql`.
 //!
 //! Invariant: at most one side accepts writes, and a side opens only once it has every write that
@@ -52,13 +53,15 @@ macro_rules! scripts {
     ($($name:literal),* $(,)?) => { [$(($name, include_str!(concat!("scripts/", $name)))),*] };
 }
 
-const SCRIPTS: [(&str, &str); 20] = scripts![
+const SCRIPTS: [(&str, &str); 24] = scripts![
     "migrate.sh",
     "migration-common.sql",
     "migration-coverage.sql",
+    "migration-partitions.sql",
     "migration-checks.sql",
     "migration-fence.sql",
     "migration-triggers.sql",
+    "migration-keys.sql",
     "migration-backfill.sql",
     "migration-sequences.sql",
     "migration-behavior.sql",
@@ -66,11 +69,13 @@ const SCRIPTS: [(&str, &str); 20] = scripts![
     "migration-servers.sql",
     "migration-missing-keys.sql",
     "migration-conflicts.sql",
+    "migration-stalls.sql",
     "migration-control.sql",
     "migration-switch.sql",
     "migration-compare.sql",
     "migration-repair.sql",
     "migration-force.sql",
+    "migration-integrity.sql",
     "migration-clean-up.sql",
     "migration-status.sql",
 ];

@@ -44,9 +44,12 @@ const BACKFILL: &str = "This step first checks the source, and changes nothing i
     - A table without a primary key has the column `shardlab_row_id`. A table whose shard key has \
     a user-defined type, such as an enum, has the column `shardlab_shard`. Check that the \
     application tolerates new columns in `SELECT *` and in COPY without a list of columns.\n\
+    - A table that is partitioned by range or list, and has no default partition, gets one that \
+    refuses every row. Create the partitions that the application will need before this step.\n\
     - A role that runs `pg_dump` needs `pg_read_all_data`, because of the migration's own tables.\n\
     - Sharded tables have `REPLICA IDENTITY FULL`, so that a row whose key changes can move to its \
-    new shard. Their updates and deletes write more WAL.";
+    new shard. So do partitioned tables without a primary key, also on the target. Their updates \
+    and deletes write more WAL.";
 
 const UNKNOWN_SKEW: &str = "**The table assumes that the rows spread evenly,** because the input \
     does not show how they divide among the keys. The copy lasts as long as the fullest shard \
@@ -55,9 +58,11 @@ const UNKNOWN_SKEW: &str = "**The table assumes that the rows spread evenly,** b
 const KNOWN_SKEW: &str = "The size of the fullest shard follows the report's estimate of its \
     share. The copy lasts as long as that shard needs.";
 
-const MISSING_KEYS: &str = "The source notes each INSERT whose key it had to fill, and `bash \
-    migrate.sh status` shows when each table last had one. The switch is refused until there has \
-    been none for `KEYS_QUIET_SECONDS` (600). Raise that to cover jobs that run rarely, or set it \
+const MISSING_KEYS: &str = "The source notes each write whose key it had to fill or correct, and \
+    `bash migrate.sh status` shows when each table last had one. An UPDATE that only gives a row \
+    another parent is not noted, although the target will not change the key for it. The switch \
+    is refused until there has been no such write \
+    for `KEYS_QUIET_SECONDS` (600). Raise that to cover jobs that run rarely, or set it \
     to 0 to switch regardless, for example if the new code is deployed together with the switch.";
 
 const COPY: &str = "Each shard copies its rows from the source, and then follows its changes. The \
@@ -98,7 +103,19 @@ const GO_BACK: &str = "After the switch, the source follows the target by logica
     keeps those that the target has acknowledged, also on a shard directly. A direct write to a \
     shard's copy of a reference table does not go back, so it must be undone and followed by a \
     comparison. A new attempt needs a clean-up and an empty target. Before the switch, the \
-    clean-up alone abandons the migration.";
+    clean-up alone abandons the migration.\n\n\
+    Replication silently skips a change whose row it does not find. Unless a comparison has \
+    succeeded since the switch, `go-back` therefore begins with one, while the target still takes \
+    writes. **Run `bash migrate.sh compare` once the target has taken some writes,** so that the \
+    way back is quick when you need it. A comparison covers only the writes before it, so repeat \
+    it before going back if you have the time.\n\n\
+    Replication also checks neither foreign keys nor deferrable constraints, and runs no cascades, \
+    so the source accepts the orphans and duplicates that the target has let through. Once the \
+    source takes writes again, `go-back` reads the tables of all foreign keys and deferrable \
+    unique constraints. It fails if any is violated, and prints a statement that corrects or finds \
+    the rows. The clean-up is refused until you have corrected them or dropped the constraint, \
+    since a dump of the source could not be restored. Deferrable exclusion constraints are not \
+    checked.";
 
 const CONFLICTS: &str = "The source still has the constraints that the repairs have widened or \
     left out, so it may refuse a row that the target has accepted, such as a duplicate. The \
@@ -123,8 +140,13 @@ const CONFLICTS: &str = "The source still has the constraints that the repairs h
     row then stays only on its shard. In both cases, the source may apply a later change to the \
     wrong one of the two rows, so check them after going back, and insert the missing one with a \
     new key.\n\n\
-    Replication checks neither foreign keys nor deferrable unique constraints, so the source \
-    accepts a violation of those that the target has let through.";
+    A row that fits none of the source's partitions violates `shardlab_row_fits_no_partition`. If \
+    you drop that constraint, the row is stored in the default partition that the message names, \
+    and the clean-up keeps that partition.\n\n\
+    `status` also shows a subscription as STOPPED after any other error, which it takes from the \
+    server's log if that is a readable text file in English. Replication continues by itself once \
+    the cause is removed. If a transaction of the target can never be applied, skip it on the \
+    source with `ALTER SUBSCRIPTION ... SKIP`, and run `bash migrate.sh repair`.";
 
 const LOST_SERVERS: &str = "If a server is gone for good, or has lost its replication slot, export \
     `LOST` with its name: `source`, `coordinator`, `shard_0` and so on, separated by spaces. Leave \
@@ -143,7 +165,9 @@ const LOST_SERVERS: &str = "If a server is gone for good, or has lost its replic
     and drops the slot.";
 
 const CLEAN_UP: &str = "This step ends replication, and with it the way back. It removes the \
-    slots, triggers and helper columns, and restores the replica identities. The servers that take \
+    slots, triggers and helper columns, and restores the replica identities. After a switch, it \
+    first repeats the check of the source's constraints, which only warns if the target takes the \
+    writes. The servers that take \
     no writes keep refusing them, until you run `DROP SCHEMA shardlab CASCADE` there under \
     `SET shardlab.allow_ddl = on`.";
 

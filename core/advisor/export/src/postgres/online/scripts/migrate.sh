@@ -111,8 +111,9 @@ install() {
             fail "a server holds another migration, or one that has been cleaned up"
         return
     fi
-    for part in common plan coverage checks fence triggers backfill sequences behavior replication \
-        servers missing-keys conflicts control switch compare repair force clean-up; do
+    for part in common plan coverage partitions checks fence triggers keys backfill sequences \
+        behavior replication servers missing-keys conflicts stalls control switch compare repair \
+        force integrity clean-up; do
         files+=(-f "migration-$part.sql")
     done
     exclusive_session "$1" --single-transaction "${files[@]}" \
@@ -223,6 +224,8 @@ close_lost_servers() {
     done
 }
 
+check_integrity() { exclusive_session "$SOURCE" -c "CALL shardlab.check_integrity()"; }
+
 # Usage: step_go_back [--accept-data-loss]
 step_go_back() {
     ! is_lost source || fail "there is no way back without the source"
@@ -239,6 +242,7 @@ step_go_back() {
     redirect source
     [ -z "$LOST" ] || close_lost_servers "$(session "$SOURCE" -c "SELECT shardlab.pairing()")"
     control end_way_back
+    check_integrity
 }
 
 clean_up_server() {
@@ -253,6 +257,9 @@ step_clean_up() {
         ! is_installed "$SOURCE" || control end_replication
     elif is_installed "$TARGET" && holds "$TARGET" "shardlab.is_done('tables')"; then
         control end_replication
+    fi
+    if ! is_lost source && is_installed "$SOURCE"; then
+        check_integrity
     fi
     on_survivors clean_up_server
 }

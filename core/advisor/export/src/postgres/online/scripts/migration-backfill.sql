@@ -162,13 +162,11 @@ END $$;
 -- For each table whose replica identity was changed, the clause that restores it.
 CREATE TABLE shardlab.old_identities (leaf regclass PRIMARY KEY, clause text NOT NULL);
 
--- When an UPDATE moves a row to another shard, the row filters turn it into a DELETE and an INSERT.
--- That INSERT is complete only if the WAL holds the whole old row, including its TOASTed values.
--- The other tables are identified by their primary keys.
-CREATE PROCEDURE shardlab.set_replica_identity(relation regclass, is_sharded boolean)
+-- Makes a table log its whole old rows, or else at least its primary key.
+CREATE PROCEDURE shardlab.set_replica_identity(relation regclass, needs_full boolean)
 LANGUAGE plpgsql AS $$
 DECLARE
-    wanted text := CASE WHEN is_sharded THEN 'FULL' ELSE 'DEFAULT' END;
+    wanted text := CASE WHEN needs_full THEN 'FULL' ELSE 'DEFAULT' END;
     present text := (SELECT CASE relreplident
         WHEN 'd' THEN 'DEFAULT' WHEN 'f' THEN 'FULL'
         ELSE coalesce((SELECT format('USING INDEX %I', index.relname)
@@ -190,8 +188,10 @@ BEGIN
     FOR found_leaf IN SELECT * FROM shardlab.leaves_without_key LOOP
         CALL shardlab.add_primary_key(found_leaf.leaf, found_leaf.index_name);
     END LOOP;
-    FOR found_leaf IN SELECT relation, placement FROM shardlab.tables t, shardlab.relations(t) LOOP
-        CALL shardlab.set_replica_identity(found_leaf.relation, found_leaf.placement = 'sharded');
+    FOR found_leaf IN SELECT relation, shardlab.needs_full_identity(t) AS needs_full
+        FROM shardlab.tables t, shardlab.relations(t)
+    LOOP
+        CALL shardlab.set_replica_identity(found_leaf.relation, found_leaf.needs_full);
     END LOOP;
     CALL shardlab.check_keys();
     CALL shardlab.record('backfill');

@@ -83,7 +83,7 @@ CREATE FUNCTION shardlab.column_problems(t shardlab.tables) RETURNS SETOF text L
         WHEN is_generated <> (name = ANY (t.generated_columns))
             OR is_generated AND name = ANY (t.primary_key)
             THEN 'is generated, which replication leaves out, so use DROP EXPRESSION'
-        WHEN is_generated AND t.placement = 'sharded'
+        WHEN is_generated AND shardlab.needs_full_identity(t)
             AND current_setting('server_version_num')::integer >= 180000
             THEN 'is generated, which PostgreSQL 18 refuses under REPLICA IDENTITY FULL'
     END AS problem) diagnosis
@@ -100,7 +100,10 @@ CREATE FUNCTION shardlab.leaf_problems(t shardlab.tables) RETURNS SETOF text LAN
     LATERAL (SELECT CASE
         WHEN kind = 'p' THEN NULL
         WHEN kind <> 'r' OR relpersistence <> 'p' THEN 'is foreign or unlogged'
-        WHEN EXISTS (SELECT FROM pg_inherits WHERE inhparent = relation) THEN 'uses inheritance'
+        -- A statement on the parent would change a child's rows without passing its fence.
+        WHEN EXISTS (SELECT FROM pg_inherits
+            WHERE inhparent = relation OR inhrelid = relation AND NOT relispartition)
+            THEN 'uses inheritance, so turn it into a partition or an independent table'
         WHEN NOT (actual_key @> t.primary_key AND actual_key <@ t.primary_key)
             THEN 'has another primary key than in the export'
         WHEN EXISTS (SELECT FROM pg_constraint
@@ -136,6 +139,7 @@ BEGIN
             WHERE is_present;
     ELSIF is_present THEN
         RETURN QUERY SELECT shardlab.column_problems(t) UNION ALL SELECT shardlab.leaf_problems(t)
+            UNION ALL SELECT shardlab.partition_problems(t)
             UNION ALL SELECT shardlab.trigger_problems(t);
     ELSE
         RETURN NEXT format('table %I is not in the schema public, so move it there, or export '

@@ -49,6 +49,8 @@ LANGUAGE sql AS $$
     SELECT format('DROP TRIGGER IF EXISTS shardlab_fence ON %s', relation)
     FROM shardlab.entrances(t) AS relation
     WHERE t.owner IS NULL AND to_regclass('shardlab.closed') IS NULL
+    UNION ALL
+    SELECT shardlab.overflow_removal_statements(t)
 $$;
 
 -- Runs on each server. One table is locked at a time, for a change of the catalog only.

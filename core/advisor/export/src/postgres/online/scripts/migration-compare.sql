@@ -65,16 +65,11 @@ BEGIN
     CALL shardlab.end_pause(writable, 'COMMIT');
 END $$;
 
-CREATE PROCEDURE shardlab.compare() LANGUAGE plpgsql AS $$
+CREATE PROCEDURE shardlab.compare_sides(writable text) LANGUAGE plpgsql AS $$
 DECLARE
-    writable text := CASE WHEN shardlab.is_open('source') THEN 'source' ELSE 'target' END;
     differences text;
 BEGIN
-    CALL shardlab.require_copy();
-    IF writable = 'target' THEN
-        CALL shardlab.replicate_back();
-    END IF;
-    PERFORM shardlab.ask('coordinator', 'DELETE FROM shardlab.steps WHERE name = ''compare''');
+    CALL shardlab.forget_comparison(writable);
     CALL shardlab.take_snapshots(writable);
     RAISE INFO 'Writes continue; computing the checksums';
     SELECT string_agg(shardlab.difference(t), ', ') INTO differences FROM shardlab.tables t;
@@ -85,6 +80,17 @@ BEGIN
     PERFORM shardlab.ask('source', 'CALL shardlab.check_keys()') WHERE writable = 'source';
     PERFORM shardlab.ask(name, 'DELETE FROM shardlab.unverified_writes') FROM shardlab.servers;
     PERFORM shardlab.ask(name, 'COMMIT') FROM shardlab.servers;
-    PERFORM shardlab.ask('coordinator', 'CALL shardlab.record(''compare'')');
+    PERFORM shardlab.ask('source', 'CALL shardlab.record(%L)', shardlab.comparison_step(writable));
     RAISE INFO 'The checksums of all tables agree';
+END $$;
+
+CREATE PROCEDURE shardlab.compare() LANGUAGE plpgsql AS $$
+BEGIN
+    CALL shardlab.require_copy();
+    IF shardlab.is_open('source') THEN
+        CALL shardlab.compare_sides('source');
+    ELSE
+        CALL shardlab.replicate_back();
+        CALL shardlab.compare_sides('target');
+    END IF;
 END $$;

@@ -25,8 +25,7 @@ CREATE TABLE shardlab.refused_rows (
 -- The refusals that still stop their streams.
 CREATE VIEW shardlab.conflicts AS
 SELECT stream, refused_at, description
-FROM shardlab.refused_rows JOIN shardlab.subscriptions ON name = stream
-JOIN pg_replication_origin_status ON external_id = origin AND remote_lsn = applied_lsn;
+FROM shardlab.refused_rows JOIN shardlab.subscriptions USING (applied_lsn) WHERE name = stream;
 
 -- Refused rows are skipped for as long as some session holds this advisory lock. Unlike a flag in a
 -- table, the lock does not outlast a step that is interrupted.

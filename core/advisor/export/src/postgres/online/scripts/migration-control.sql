@@ -112,6 +112,29 @@ CREATE FUNCTION shardlab.has_marker(s shardlab.streams, markers jsonb) RETURNS b
 RETURN shardlab.ask(s.subscriber, 'SELECT 1 FROM shardlab.markers WHERE token = %L',
     markers ->> s.publisher) IS NOT NULL;
 
+-- The step that the source records once a comparison has succeeded while this side took the writes.
+CREATE FUNCTION shardlab.comparison_step(writable text) RETURNS text LANGUAGE sql IMMUTABLE
+RETURN 'compared while writing to the ' || writable;
+
+CREATE PROCEDURE shardlab.forget_comparison(writable text) LANGUAGE sql AS $$
+    SELECT shardlab.ask('source', 'DELETE FROM shardlab.steps WHERE name = %L',
+        shardlab.comparison_step(writable))
+$$;
+
+-- Fails with the reason why a stream is stuck. The user may now skip a transaction, so an earlier
+-- comparison no longer counts. Values stay out of the error, which the server would log.
+CREATE PROCEDURE shardlab.fail_as_stuck(s shardlab.streams) LANGUAGE plpgsql AS $$
+BEGIN
+    CALL shardlab.forget_comparison(CASE s.direction WHEN 'forward' THEN 'source' ELSE 'target' END);
+    RAISE INFO 'On %, % has stopped, because %', s.subscriber, s.name, shardlab.ask(s.subscriber,
+        'SELECT shardlab.stall_reason(s) FROM shardlab.subscriptions s WHERE name = %L', s.name);
+    CALL shardlab.fail(format('%s is stuck, and its changes wait on %s; remove the cause on %s, '
+        'and run this step again%s', s.name, s.publisher, s.subscriber,
+        CASE WHEN s.direction = 'reverse' AND current_setting('shardlab.lost') = '' THEN format(
+            '; if a transaction can never be applied, run `ALTER SUBSCRIPTION %s SKIP (lsn = ...)` '
+            'there with its LSN, and then `migrate.sh repair`', s.name) END));
+END $$;
+
 -- Waits until a subscriber has copied its tables and has the marker, and returns NULL. If the
 -- source refuses a row meanwhile, the result describes it; see migration-conflicts.sql. The wait
 -- may take days, so only a stream that keeps failing, or has had no worker for a minute, causes an
@@ -138,7 +161,7 @@ BEGIN
         IF state.errors >= earlier_errors + 3 AND clock_timestamp() > started + interval '10s'
             OR clock_timestamp() > last_running + interval '1min'
         THEN
-            CALL shardlab.fail(format('%s is stuck; the log of %s says why', s.name, s.subscriber));
+            CALL shardlab.fail_as_stuck(s);
         END IF;
         PERFORM pg_sleep(least(0.01 + extract(epoch FROM clock_timestamp() - started) / 10, 5));
         state := shardlab.subscription(s);
@@ -188,6 +211,7 @@ CREATE PROCEDURE shardlab.copy_rows() LANGUAGE plpgsql AS $$
 DECLARE
     s shardlab.streams;
     with_shard_column text;
+    routed_by_whole_row text;
     tags text[] := '{}';
 BEGIN
     CALL shardlab.require('source', 'backfill', 'backfill');
@@ -197,10 +221,15 @@ BEGIN
     CALL shardlab.pair_servers();
     with_shard_column := shardlab.ask('source',
         'SELECT ARRAY(SELECT id FROM shardlab.tables t WHERE shardlab.needs_shard_column(t))');
+    routed_by_whole_row := shardlab.ask('source',
+        'SELECT ARRAY(SELECT id FROM shardlab.tables t WHERE shardlab.is_routed_by_whole_row(t))');
     FOR s IN SELECT * FROM shardlab.streams WHERE direction = 'forward' LOOP
         RAISE INFO 'Subscribing % to the source', s.subscriber;
-        PERFORM shardlab.ask(s.subscriber, 'CALL shardlab.add_helpers(%L, %L)',
-            s.shard::text, with_shard_column);
+        PERFORM shardlab.ask(s.subscriber, 'CALL shardlab.add_helpers(%L, %L, %L)',
+            s.shard::text, with_shard_column, routed_by_whole_row);
+        IF (shardlab.subscription(s)).name IS NULL THEN
+            CALL shardlab.forget_comparison('source');
+        END IF;
         CALL shardlab.create_stream(s);
         -- Servers that were cloned from one image can arrive at the same slot names, and would
         -- then drop each other's slots. A new subscription gets another OID.

@@ -19,8 +19,8 @@ RETURN (SELECT string_agg(quote_ident(name), ', ' ORDER BY name) FROM shardlab.t
 CREATE FUNCTION shardlab.stream_loss(s shardlab.streams) RETURNS text LANGUAGE sql
 RETURN format('Lost: whatever %s committed after its WAL position %s, in these tables: %s',
     s.publisher,
-    shardlab.ask('source', 'SELECT remote_lsn FROM pg_replication_origin_status
-        JOIN shardlab.subscriptions ON origin = external_id WHERE name = %L', s.name),
+    shardlab.ask('source', 'SELECT applied_lsn FROM shardlab.subscriptions WHERE name = %L',
+        s.name),
     coalesce(shardlab.tables_sent_by(s.shard), 'none'));
 
 CREATE FUNCTION shardlab.losses() RETURNS SETOF text LANGUAGE plpgsql AS $$
@@ -28,7 +28,7 @@ BEGIN
     RETURN QUERY SELECT shardlab.stream_loss(ROW(s.*)::shardlab.streams) FROM shardlab.all_streams s
         WHERE direction = 'reverse' AND shardlab.is_lost(publisher);
     RETURN NEXT 'Lost: the part that such a server had in a transaction across servers. The other '
-        'parts are kept, so check the foreign keys on the source afterwards';
+        'parts are kept, so the step ends with a check of the foreign keys on the source';
     IF shardlab.is_lost('coordinator') THEN
         RETURN NEXT 'Lost: the positions of the sequences. Each continues after the largest value '
             'in its columns, so the ID of a deleted or lost row may be used again';
@@ -37,6 +37,9 @@ BEGIN
             FROM shardlab.ask('source', 'SELECT shardlab.untraceable_sequences()') names
             WHERE names IS NOT NULL;
     END IF;
+    RETURN QUERY SELECT 'Not checked: no comparison since the switch has shown that the source '
+        'follows the target correctly, and none is possible without all servers'
+        WHERE NOT shardlab.has_done('source', shardlab.comparison_step('target'));
     RETURN QUERY SELECT 'Not checked: ' || problem
         FROM shardlab.handover_problems('target', is_paused => false) problem;
 END $$;

@@ -1,9 +1,9 @@
--- Keeps the switch from breaking an application that still inserts rows without a backfilled key.
+-- Keeps the switch from breaking an application that omits a backfilled key, or gets it wrong.
 --
--- On the source, a trigger fills such a key, so the application notices nothing. The target has no
--- such trigger, because a row is routed by its key before any trigger sees it. The source's trigger
--- therefore notes the time whenever it fills the key of an inserted row, and the switch is refused
--- until that has not happened for KEYS_QUIET_SECONDS.
+-- On the source, a trigger corrects such a key, so the application notices nothing. The target has
+-- no such trigger, because a row is routed by its key before any trigger sees it. The source's
+-- trigger therefore notes the time whenever it changes the key of an inserted row, or one that an
+-- UPDATE has assigned. The switch is refused until that has not happened for KEYS_QUIET_SECONDS.
 --
 -- The time is kept in a sequence. A row would make the inserting transactions wait for each other,
 -- whereas setval() holds no lock until the commit, and is called only about once a second.
@@ -22,7 +22,7 @@ RETURN format('PERFORM setval(%1$L, %2$s) FROM %1$s WHERE last_value < %2$s',
 
 -- The tables that have had such an insert, with the number of seconds since the last one.
 CREATE VIEW shardlab.missing_keys AS
-SELECT id, age, format('%I without (%s), last seen %s s ago',
+SELECT id, age, format('%I with a missing or wrong (%s), last seen %s s ago',
     name, shardlab.list('%I', ', ', shard_key), floor(age)) AS description
 FROM shardlab.tables t, to_regclass(shardlab.missing_key_clock(t)) AS clock,
     LATERAL (SELECT CASE WHEN clock IS NOT NULL THEN shardlab.last_value(clock) END) times (seen),
@@ -37,9 +37,9 @@ DECLARE
         FROM shardlab.missing_keys WHERE age < %L', quiet_seconds);
 BEGIN
     IF inserts IS NOT NULL THEN
-        CALL shardlab.fail(format('the application still inserts rows without their shard key, '
-            'which the target does not fill: %s; deploy code that supplies it, and switch once no '
-            'such row has come for %s s, or set KEYS_QUIET_SECONDS=0 to switch regardless',
+        CALL shardlab.fail(format('the application still writes rows without their correct shard '
+            'key, which the target does not fill: %s; deploy code that supplies it, and switch '
+            'once no such row has come for %s s, or set KEYS_QUIET_SECONDS=0 to switch regardless',
             inserts, quiet_seconds));
     END IF;
 END $$;

@@ -55,8 +55,10 @@ RETURN coalesce(pg_partition_root(to_regclass(shardlab.qualified(t))),
     to_regclass(shardlab.qualified(t)));
 
 -- Gives the empty tables of a target server the source's helper columns, and an index by which to
--- find a replicated row. The coordinator's foreign tables hide these columns.
-CREATE PROCEDURE shardlab.add_helpers(shard integer, with_shard_column integer[])
+-- find a replicated row. The coordinator's foreign tables hide these columns. The arrays hold
+-- the IDs of tables; migration-partitions.sql explains the second.
+CREATE PROCEDURE shardlab.add_helpers(shard integer, with_shard_column integer[],
+    routed_by_whole_row integer[])
 LANGUAGE plpgsql AS $$
 DECLARE
     t shardlab.tables;
@@ -72,7 +74,13 @@ BEGIN
             EXECUTE format('ALTER TABLE %s ADD COLUMN shardlab_row_id uuid NOT NULL
                 DEFAULT gen_random_uuid()', shardlab.root(t));
         END IF;
-        IF NOT shardlab.has_primary_key(shardlab.qualified(t)::regclass) THEN
+        IF t.id = ANY (routed_by_whole_row) THEN
+            -- Under this identity, a subscriber uses no other index than the primary key.
+            EXECUTE format('ALTER TABLE %1$s ADD PRIMARY KEY (shardlab_row_id),
+                    REPLICA IDENTITY FULL;
+                INSERT INTO shardlab.old_identities VALUES (%1$L, ''DEFAULT'')',
+                shardlab.qualified(t));
+        ELSIF NOT shardlab.has_primary_key(shardlab.qualified(t)::regclass) THEN
             EXECUTE format('CREATE UNIQUE INDEX %2$I ON %1$s (%3$s);
                 ALTER TABLE %1$s REPLICA IDENTITY USING INDEX %2$I', shardlab.qualified(t),
                 'shardlab_identity_' || t.id, shardlab.list('%I', ', ', shardlab.row_identity(t)));
@@ -92,12 +100,16 @@ END $$;
 
 -- The subscriptions of this database, which may share its server with others.
 CREATE VIEW shardlab.subscriptions AS
-SELECT subname AS name, 'pg_' || s.oid AS origin, tables_to_copy,
+SELECT subname AS name, 'pg_' || s.oid AS origin, subenabled AS is_enabled, tables_to_copy,
+    (SELECT remote_lsn FROM pg_replication_origin_status WHERE external_id = 'pg_' || s.oid)
+        AS applied_lsn,
+    (SELECT min(process) FROM pg_stat_subscription, unnest(pg_blocking_pids(pid)) AS process
+        WHERE subid = s.oid) AS blocker,
     (SELECT apply_error_count + sync_error_count FROM pg_stat_subscription_stats
         WHERE subid = s.oid) AS errors,
     -- A worker that fails at its start is replaced again and again, and some errors go uncounted.
     EXISTS (SELECT FROM pg_stat_subscription JOIN pg_stat_activity USING (pid)
-        WHERE subid = s.oid AND backend_start < now() - interval '2s'
+        WHERE subid = s.oid AND backend_start < clock_timestamp() - interval '2s'
             AND (relid IS NOT NULL OR tables_to_copy = 0)) AS is_running,
     -- PostgreSQL names the slots of the initial copy after these two numbers.
     s.oid || '_' || (SELECT system_identifier FROM pg_control_system()) AS copy_slot_tag

@@ -18,10 +18,10 @@ GROUP BY subname;
 
 SELECT to_regclass('shardlab.conflicts') IS NOT NULL AS is_installed \gset
 \if :is_installed
-    SELECT format('  subscription %s is STOPPED, because %s', stream, description)
-    FROM shardlab.conflicts;
+    SELECT format('  subscription %s is STOPPED, because %s', stream, reason)
+    FROM shardlab.stalls();
     SELECT DISTINCT format('  a handover needs another comparison, because %s', reason)
     FROM shardlab.unverified_writes;
-    SELECT '  the application has inserted into ' || description FROM shardlab.missing_keys
+    SELECT '  the application has written to ' || description FROM shardlab.missing_keys
     WHERE to_regclass('shardlab.closed') IS NULL ORDER BY id;
 \endif

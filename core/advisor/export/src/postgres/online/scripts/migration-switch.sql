@@ -11,6 +11,8 @@
 -- has every acknowledged write. While it is closed, the target has them all, and so does the source
 -- if the target's gates are closed too.
 --
+-- Invariant: a handover follows a comparison that has succeeded since its direction was set up.
+--
 -- Invariant: the coordinator's gate opens last and closes first, so while it is open, all are.
 --
 -- Invariant: streams are enabled in only one direction, and a reverse stream starts after the last
@@ -160,6 +162,11 @@ CREATE PROCEDURE shardlab.hand_over(writable text) LANGUAGE plpgsql AS $$
 BEGIN
     -- A trial outside the pause reports any error early, and warms the caches.
     CALL shardlab.prepare_successor(writable, is_paused => false);
+    -- A subscriber silently skips a change whose row it does not find, so a marker proves too little.
+    IF NOT shardlab.has_done('source', shardlab.comparison_step(writable)) THEN
+        RAISE INFO 'Comparing both sides first, while the % takes writes', writable;
+        CALL shardlab.compare_sides(writable);
+    END IF;
     CALL shardlab.pause_writes(writable);
     CALL shardlab.prepare_successor(writable, is_paused => true);
     IF writable = 'source' THEN
@@ -182,7 +189,7 @@ BEGIN
         IF shardlab.has_done('coordinator', 'copy is over') THEN
             CALL shardlab.fail('the migration has gone back; a new one needs an empty target');
         END IF;
-        CALL shardlab.require('coordinator', 'compare', 'compare');
+        CALL shardlab.require('source', shardlab.comparison_step('source'), 'compare');
         CALL shardlab.require_keys();
         PERFORM shardlab.ask('coordinator', 'CALL shardlab.check_user_mappings()');
         RAISE INFO 'Preparing the way back';
@@ -209,6 +216,7 @@ END $$;
 CREATE PROCEDURE shardlab.reverse_streams() LANGUAGE plpgsql AS $$
 BEGIN
     CALL shardlab.drop_streams('forward');
+    PERFORM shardlab.ask('source', 'CALL shardlab.record(''follows the target'')');
     CALL shardlab.enable_streams('reverse');
     RAISE INFO 'The source follows the target';
 END $$;

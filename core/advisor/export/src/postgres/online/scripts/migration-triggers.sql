@@ -4,6 +4,7 @@
 -- stores must therefore exist on the source first:
 --
 -- - A backfilled shard key, such as the customer of an order's item, is copied from the parent row.
+--   See migration-keys.sql.
 -- - A lookup table has one entry for each row of its owner.
 -- - `shardlab_row_id` identifies the rows of a table that has no primary key.
 -- - `shardlab_shard` holds the shard number where a row filter cannot compute it. Filters refuse
@@ -40,11 +41,6 @@ LANGUAGE sql AS $$
                 FROM unnest(t.shard_key) name))))
 $$;
 
--- A condition that the row `p` is the parent of the row with this prefix.
-CREATE FUNCTION shardlab.is_parent(t shardlab.tables, prefix text) RETURNS text LANGUAGE sql
-RETURN shardlab.matches(
-    shardlab.table_named(t.parent), 'p.', t.parent_columns, t, prefix, t.child_columns);
-
 -- A condition that an UPDATE has changed any of these columns. Some types lack an equality.
 CREATE FUNCTION shardlab.has_changed(columns text[]) RETURNS text LANGUAGE sql
 RETURN format('ROW(%s)::text <> ROW(%s)::text',
@@ -64,85 +60,6 @@ END $$;
 
 CREATE FUNCTION shardlab.before_write(t shardlab.tables) RETURNS text LANGUAGE sql
 RETURN format('BEFORE INSERT OR UPDATE ON %s FOR EACH ROW', shardlab.qualified(t));
-
--- Adds a backfilled key. The shared lock on the parent row makes a change of its key wait.
-CREATE PROCEDURE shardlab.add_key(t shardlab.tables) LANGUAGE plpgsql AS $$
-DECLARE
-    parent shardlab.tables := shardlab.table_named(t.parent);
-    parent_rows text := format('FROM %s p WHERE %s',
-        shardlab.qualified(parent), shardlab.is_parent(t, 'NEW.'));
-    parent_key text := shardlab.list('p.%I', ', ', parent.shard_key);
-    new_key text := shardlab.list('NEW.%I', ', ', t.shard_key);
-BEGIN
-    FOR n IN 1..cardinality(t.shard_key) LOOP
-        EXECUTE format('ALTER TABLE %1$s ADD COLUMN IF NOT EXISTS %2$I %3$s;
-            COMMENT ON COLUMN %1$s.%2$I IS %4$L', shardlab.qualified(t), t.shard_key[n],
-            shardlab.column_type(shardlab.qualified(parent)::regclass, parent.shard_key[n]),
-            shardlab.key_comment());
-    END LOOP;
-    EXECUTE format('CREATE SEQUENCE %s MINVALUE 0', shardlab.missing_key_clock(t));
-    CALL shardlab.create_trigger('copy_key_' || t.id, shardlab.before_write(t), format(
-        'DECLARE
-            missing_columns integer := num_nulls(%1$s);
-        BEGIN
-            IF TG_OP = ''INSERT'' OR missing_columns > 0 OR %2$s THEN
-                PERFORM %3$s FOR KEY SHARE;
-                IF FOUND THEN SELECT %4$s INTO %1$s %3$s; END IF;
-            END IF;
-            IF TG_OP = ''INSERT'' AND num_nulls(%1$s) < missing_columns THEN %5$s; END IF;
-        END;',
-        new_key, shardlab.has_changed(t.child_columns || t.shard_key), parent_rows, parent_key,
-        shardlab.note_missing_key(t)));
-    -- Under a deferred foreign key, the parent may be inserted later in the transaction. A row
-    -- that still has no parent at the commit passes no row filter, which the switch must know.
-    CALL shardlab.create_trigger('late_key_' || t.id,
-        format('AFTER INSERT OR UPDATE ON %s INITIALLY DEFERRED FOR EACH ROW
-            WHEN (num_nulls(%s) > 0)', shardlab.qualified(t), new_key),
-        format('UPDATE %1$s c SET %2$I = NULL WHERE %3$s AND EXISTS (SELECT %4$s AND %5$s);
-            IF FOUND AND TG_OP = ''INSERT'' THEN %9$s; END IF;
-            INSERT INTO shardlab.unverified_writes SELECT %6$L FROM %1$s c
-            WHERE %3$s AND NOT (%7$s) AND NOT EXISTS (SELECT %8$s);',
-            shardlab.qualified(t), t.shard_key[1], shardlab.is_same_row(t, 'NEW.'), parent_rows,
-            shardlab.differs_from_parent(t), format('a row of %I had no parent', t.name),
-            shardlab.is_complete(t, 'c.'), format('FROM %s p WHERE %s',
-                shardlab.qualified(parent), shardlab.is_parent(t, 'c.')),
-            shardlab.note_missing_key(t)),
-        'CONSTRAINT');
-    CALL shardlab.propagate_key(t, parent);
-END $$;
-
--- A condition that the row `c` has another shard key than its parent `p`.
-CREATE FUNCTION shardlab.differs_from_parent(t shardlab.tables) RETURNS text LANGUAGE sql
-RETURN format('ROW(%s)::text <> ROW(%s)::text', shardlab.list('c.%I', ', ', t.shard_key),
-    shardlab.list('p.%I', ', ', (shardlab.table_named(t.parent)).shard_key));
-
--- Passes a change of the parent's key on to its children.
---
--- The exclusive row lock waits for the transactions that are inserting children, so that the UPDATE
--- sees their rows. An old snapshot would not, and the change is refused then. The first filling of
--- the parent's own key is no change, since the backfill visits the children afterwards.
-CREATE PROCEDURE shardlab.propagate_key(t shardlab.tables, parent shardlab.tables)
-LANGUAGE plpgsql AS $$
-DECLARE
-    on_update text := format('UPDATE ON %s FOR EACH ROW WHEN (%s)',
-        shardlab.qualified(parent), shardlab.has_changed(parent.shard_key));
-    had_key text := format('num_nonnulls(%s) > 0', shardlab.list('OLD.%I', ', ', parent.shard_key));
-    is_change text := format('%s OR %L OR shardlab.is_done(%L)',
-        had_key, parent.parent IS NULL, 'fill keys ' || parent.id);
-BEGIN
-    CALL shardlab.create_trigger('lock_parent_' || t.id, 'BEFORE ' || on_update,
-        format('PERFORM FROM %s p WHERE %s FOR UPDATE;', shardlab.qualified(parent),
-            shardlab.matches(parent, 'p.', t.parent_columns, parent, 'OLD.', t.parent_columns)));
-    CALL shardlab.create_trigger('propagate_key_' || t.id, 'AFTER ' || on_update, format(
-        'IF %s AND current_setting(''transaction_isolation'') <> ''read committed'' THEN
-            RAISE feature_not_supported USING MESSAGE =
-                ''during the migration, this shard key can change only under READ COMMITTED'';
-        ELSIF %s THEN
-            UPDATE %s c SET %I = NULL WHERE %s;
-        END IF;',
-        had_key, is_change, shardlab.qualified(t), t.shard_key[1],
-        shardlab.matches(t, 'c.', t.child_columns, parent, 'NEW.', t.parent_columns)));
-END $$;
 
 CREATE PROCEDURE shardlab.add_row_id(t shardlab.tables) LANGUAGE plpgsql AS $$
 BEGIN
@@ -223,6 +140,7 @@ BEGIN
         CALL shardlab.add_lookup(t);
     ELSE
         EXECUTE format('LOCK TABLE %s', shardlab.qualified(t));
+        CALL shardlab.add_overflow_partitions(t);
         EXECUTE shardlab.fence_statements(t);
         IF t.primary_key = '{}' THEN
             CALL shardlab.add_row_id(t);
