@@ -110,6 +110,7 @@ SELECT subname AS name, 'pg_' || s.oid AS origin, subenabled AS is_enabled, tabl
     -- A worker that fails at its start is replaced again and again, and some errors go uncounted.
     EXISTS (SELECT FROM pg_stat_subscription JOIN pg_stat_activity USING (pid)
         WHERE subid = s.oid AND backend_start < clock_timestamp() - interval '2s'
+            AND wait_event IS DISTINCT FROM 'LibPQWalReceiverConnect'
             AND (relid IS NOT NULL OR tables_to_copy = 0)) AS is_running,
     -- PostgreSQL names the slots of the initial copy after these two numbers.
     s.oid || '_' || (SELECT system_identifier FROM pg_control_system()) AS copy_slot_tag

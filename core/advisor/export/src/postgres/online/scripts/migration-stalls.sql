@@ -43,7 +43,7 @@ CREATE FUNCTION shardlab.logged_error(s shardlab.subscriptions, OUT message text
             WHERE line LIKE '%ERROR:  %' AND process IN (SELECT process FROM log
                 WHERE strpos(line, format('worker for subscription "%s"', s.name)) > 0)
             ORDER BY line_number DESC LIMIT 1),
-        (SELECT substring(line FROM 'finished at ([0-9A-F]+/[0-9A-F]+)')::pg_lsn FROM log
+        (SELECT substring(line FROM 'finished at ([0-9A-F]{1,8}/[0-9A-F]{1,8})')::pg_lsn FROM log
             WHERE strpos(line, format('for replication origin "%s"', s.origin)) > 0
             ORDER BY line_number DESC LIMIT 1)
 $$;
@@ -56,7 +56,7 @@ CREATE FUNCTION shardlab.stall_reason(s shardlab.subscriptions) RETURNS text LAN
         'it waits for a lock of process ' || s.blocker,
         'of this error: ' || message || CASE WHEN failed_lsn >= s.applied_lsn
             THEN format(' (in the transaction with the LSN %s)', failed_lsn) ELSE '' END,
-        'its worker fails or cannot start; the log of this server says why')
+        'its worker cannot start, connect or continue; see the log of this server')
     FROM shardlab.logged_error(s)
 $$;
 
