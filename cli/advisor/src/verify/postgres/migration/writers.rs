@@ -244,15 +244,17 @@ impl Writer<'_> {
 
 /// Whether the values of a write can have caused an error. An update combines the values of two
 /// rows, which may violate a constraint or break the expression of a generated column. An INSERT
-/// restores a row that was valid, so only a new ID from a sequence can be at fault.
+/// restores a row that was valid, so only a new ID from a sequence can be at fault, or an update
+/// that has since made another row overlap it.
 fn is_explained_by_values(code: &SqlState, operation: Operation, has_serial: bool) -> bool {
     const DATA_EXCEPTION: &str = "22";
     let is_violation = matches!(*code, SqlState::CHECK_VIOLATION | SqlState::FOREIGN_KEY_VIOLATION);
     let is_bad_result =
         *code == SqlState::NOT_NULL_VIOLATION || code.code().starts_with(DATA_EXCEPTION);
+    let is_overlap = *code == SqlState::EXCLUSION_VIOLATION;
     match operation {
-        Operation::Update | Operation::KeyUpdate => is_violation || is_bad_result,
-        Operation::Insert => has_serial && is_violation,
+        Operation::Update | Operation::KeyUpdate => is_violation || is_bad_result || is_overlap,
+        Operation::Insert => has_serial && is_violation || is_overlap,
         Operation::Delete => false,
     }
 }

@@ -61,9 +61,9 @@ const KNOWN_SKEW: &str = "The size of the fullest shard follows the report's est
 const MISSING_KEYS: &str = "The source notes each write whose key it had to fill or correct, and \
     `bash migrate.sh status` shows when each table last had one. An UPDATE that only gives a row \
     another parent is not noted, although the target will not change the key for it. The switch \
-    is refused until there has been no such write \
-    for `KEYS_QUIET_SECONDS` (600). Raise that to cover jobs that run rarely, or set it \
-    to 0 to switch regardless, for example if the new code is deployed together with the switch.";
+    is refused until there has been no such write for `KEYS_QUIET_SECONDS` (600). Raise that to \
+    cover jobs that run rarely, or set it to 0 to switch regardless, for example if the new code \
+    is deployed together with the switch.";
 
 const COPY: &str = "Each shard copies its rows from the source, and then follows its changes. The \
     step ends when all have caught up, and the foreign keys have been added.\n\n\

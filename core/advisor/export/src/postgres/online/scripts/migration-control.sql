@@ -125,7 +125,8 @@ $$;
 -- comparison no longer counts. Values stay out of the error, which the server would log.
 CREATE PROCEDURE shardlab.fail_as_stuck(s shardlab.streams) LANGUAGE plpgsql AS $$
 BEGIN
-    CALL shardlab.forget_comparison(CASE s.direction WHEN 'forward' THEN 'source' ELSE 'target' END);
+    CALL shardlab.forget_comparison(
+        CASE s.direction WHEN 'forward' THEN 'source' ELSE 'target' END);
     RAISE INFO 'On %, % has stopped, because %', s.subscriber, s.name, shardlab.ask(s.subscriber,
         'SELECT shardlab.stall_reason(s) FROM shardlab.subscriptions s WHERE name = %L', s.name);
     CALL shardlab.fail(format('%s is stuck, and its changes wait on %s; remove the cause on %s, '

@@ -9,18 +9,12 @@
 -- is deleted on the target. `go-back` then names the foreign key, and prints the DELETE that
 -- removes the load's documents. `clean-up` is refused until they are gone.
 
--- A column of the row with this alias. An operator on enums does not accept a domain without a cast.
-CREATE FUNCTION shardlab.operand(alias text, a pg_attribute, wanted regtype) RETURNS text
-LANGUAGE sql STABLE
-RETURN (SELECT format('%s.%I%s', alias, a.attname, CASE typtype WHEN 'd' THEN '::' || wanted END)
-    FROM pg_type WHERE oid = a.atttypid);
-
 -- A condition that the row `p` is the parent of the row `c`, as the foreign key compares them.
 CREATE FUNCTION shardlab.reference_condition(k pg_constraint) RETURNS text LANGUAGE sql AS $$
-    SELECT string_agg(format('%s %s %s%s', shardlab.operand('p', parent, oprleft),
+    SELECT string_agg(format('p.%I %s c.%I%s', parent.attname,
         CASE oprnamespace WHEN 'pg_catalog'::regnamespace THEN oprname::text
             ELSE format('OPERATOR(%s.%s)', oprnamespace::regnamespace, oprname) END,
-        shardlab.operand('c', child, oprright),
+        child.attname,
         CASE WHEN parent.attcollation NOT IN (0, child.attcollation)
             THEN ' COLLATE ' || parent.attcollation::regcollation END), ' AND ')
     FROM unnest(k.conkey, k.confkey, k.conpfeqop) AS pairs (child_number, parent_number, equality)

@@ -162,7 +162,7 @@ CREATE PROCEDURE shardlab.hand_over(writable text) LANGUAGE plpgsql AS $$
 BEGIN
     -- A trial outside the pause reports any error early, and warms the caches.
     CALL shardlab.prepare_successor(writable, is_paused => false);
-    -- A subscriber silently skips a change whose row it does not find, so a marker proves too little.
+    -- A marker proves too little, since a subscriber skips a change whose row it does not find.
     IF NOT shardlab.has_done('source', shardlab.comparison_step(writable)) THEN
         RAISE INFO 'Comparing both sides first, while the % takes writes', writable;
         CALL shardlab.compare_sides(writable);
