@@ -150,7 +150,8 @@ RETURN EXISTS (SELECT FROM pg_index WHERE indrelid = relation AND indisprimary);
 --
 -- While a statement waits for a lock, the application's statements queue up behind it. It therefore
 -- waits only briefly, and tries again later. The short deadlock_timeout makes this session the
--- victim of any deadlock, and cancels an autovacuum that is in the way.
+-- victim of any deadlock, and cancels an autovacuum that is in the way. A serialization failure
+-- means that the application has just moved a row to another partition.
 CREATE PROCEDURE shardlab.run_yielding(statements text) LANGUAGE plpgsql AS $$
 BEGIN
     FOR attempt IN 1..100 LOOP
@@ -159,7 +160,7 @@ BEGIN
         BEGIN
             EXECUTE statements;
             statements := NULL;
-        EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
+        EXCEPTION WHEN lock_not_available OR deadlock_detected OR serialization_failure THEN
             PERFORM pg_sleep(least(0.1 * attempt, 2));
         END;
         COMMIT;
