@@ -148,11 +148,8 @@ impl Tally {
     ) -> Route {
         self.statements += 1;
         let plan = router.plan(shape);
-        let explanation = router.explain(shape, &plan);
-        // The analysis assumes that an UPDATE which filters by the key only restates it.
-        let moves_row = |access| router.fails_to_move_row(shape, access, arguments);
-        let route =
-            if shape.accesses.iter().any(moves_row) { Route::Refused } else { explanation.route };
+        let explanation = router.explain_call(shape, &plan, arguments);
+        let route = explanation.route;
         let fingerprint = fingerprint(template);
         if explanation.needs_attention {
             let entry = self.count(Category::Statement(route), fingerprint, || printable(template));

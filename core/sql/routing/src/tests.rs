@@ -420,6 +420,11 @@ fn a_statement_that_would_change_its_meaning_counts_as_refused() {
     let by_key = "select * from products where id = $1 limit $2 for update";
     assert!(!explain(&Abilities::POSTGRES_FDW, by_key).needs_attention);
 
+    assert!(is_refused("update products set price = $2 where id = $1 and xmin = $3", &[]));
+    assert!(is_refused("select p.xmin from products p where id = $1", &[]));
+    assert!(is_refused("delete from orders where ctid in (select ctid from orders limit $1)", &[]));
+    assert!(!is_refused("delete from orders where customer_id = $1 and ctid = $2", &[]));
+
     assert!(is_refused("insert into customers values ($1, $2) on conflict do nothing", &[]));
     assert!(!is_refused("insert into products values ($1, $2) on conflict do nothing", &[]));
 }
@@ -454,4 +459,13 @@ fn a_transaction_on_one_key_names_the_index_that_makes_it_span_shards() {
     let counted = tally(&[&[sign_up, order]]);
     let reason = &counted.entries(Category::CrossShardWrite)[0].reason;
     assert!(reason.contains("customers.email"), "{reason}");
+}
+
+#[test]
+fn a_decimal_argument_makes_an_integer_key_scatter() {
+    let scatters = |argument| {
+        let counted = tally(&[&[("select * from products where id = $1", &[argument])]]);
+        counted.calls(Category::Statement(Route::Scatter))
+    };
+    assert_eq!(["1", "'1'", "1.0"].map(scatters), [0, 0, 1]);
 }

@@ -26,7 +26,8 @@ const REQUIREMENTS: &str = "Create an empty database on the coordinator and on e
     tables, as well as on its own tables. The mapped role needs grants on the shard.";
 
 const DIFFERENCES: &[&str] = &[
-    "Write only through the coordinator, which holds the sequences and the triggers.",
+    "Write through the coordinator, which holds the sequences and the triggers. A direct connection \
+     to a shard may only update a sharded table, in columns that are in no key or global index.",
     "postgres_fdw has no two-phase commit and no snapshot across shards. A failure during COMMIT \
      can leave a cross-shard transaction, a reference copy or a lookup entry half applied.",
     "Remote transactions run at REPEATABLE READ: retry serialization failures. Set \
@@ -44,6 +45,8 @@ const DIFFERENCES: &[&str] = &[
      the schema has such a constraint, so do not add the first one by hand.",
     "`SET CONSTRAINTS ALL IMMEDIATE` reaches the shards, but the command can neither name one of \
      their constraints nor defer one that is INITIALLY IMMEDIATE.",
+    "NOWAIT and SKIP LOCKED do not reach the shards, and `xmin` reads as 0. Run a job queue on a \
+     direct connection to its shard, and use a version column for optimistic locking.",
     "A shard refuses an UPDATE that would move a row to another shard. Delete and insert instead.",
     "Joins with reference tables run on the coordinator, which has its own copy.",
 ];

@@ -4,7 +4,7 @@
 //! queue that relies on SKIP LOCKED works on postgres_fdw as long as it has a single worker.
 
 use super::{Explainer, Finding};
-use crate::shape::{Access, LockOption};
+use crate::shape::{Access, LockOption, SystemColumn};
 use crate::{Reach, Route};
 use alloc::{format, string::String, vec::Vec};
 
@@ -19,7 +19,7 @@ impl Explainer<'_> {
                 .or_else(|| self.unignored_conflict(access))
                 .or_else(|| self.lost_cascade(access))
         });
-        of_accesses.chain(self.dropped_wait_policy()).collect()
+        of_accesses.chain(self.dropped_wait_policy()).chain(self.local_system_column()).collect()
     }
 
     /// The problem of a locking query whose LIMIT stays on the coordinator. There is none if the
@@ -103,7 +103,10 @@ impl Explainer<'_> {
                 self.router.abilities.name,
                 self.name(access)
             ),
-            change: "Run its transaction on a direct connection to the shard.".into(),
+            change:
+                "Run its transaction on a direct connection to the shard, or claim a row by an \
+                     UPDATE that checks its state."
+                    .into(),
         })
     }
 
@@ -112,6 +115,32 @@ impl Explainer<'_> {
         if self.shape.lock_option != option || self.router.abilities.forwards_lock_options {
             return None;
         }
+        self.first_remote_access()
+    }
+
+    /// The problem of a system column, whose value means something only on the row's own server.
+    fn local_system_column(&self) -> Option<Finding> {
+        let (table, abilities) = (self.name(self.first_remote_access()?), self.router.abilities);
+        let (problem, change) = match self.shape.system_column {
+            SystemColumn::Version if !abilities.reports_row_versions => (
+                format!(
+                    "{} reports xmin and xmax as 0, so optimistic locking on {table} would overlook \
+                     every conflict.",
+                    abilities.name
+                ),
+                "Use a version column that each UPDATE increments.",
+            ),
+            SystemColumn::Address if self.plan.route_of_rows() != Route::OneShard => (
+                format!("Rows of {table} on different shards can have the same ctid."),
+                "Identify the rows by their primary key.",
+            ),
+            _ => return None,
+        };
+        Some(Finding { route: Route::Refused, problem, change: change.into() })
+    }
+
+    /// The first access that a shard serves, as opposed to the local copy of a reference table.
+    fn first_remote_access(&self) -> Option<&Access> {
         let mut steps = self.shape.accesses.iter().zip(&self.plan.steps);
         steps.find(|(_, step)| step.reach != Reach::AnyShard).map(|(access, _)| access)
     }

@@ -55,6 +55,35 @@ impl Router<'_> {
         Some(Explanation { route, reason: problem, remedy: change, needs_attention: true })
     }
 
+    /// Like `explain`, for one call. Its `arguments` may refute an assumption of the plan.
+    pub(crate) fn explain_call(
+        &self,
+        shape: &Shape,
+        plan: &Plan,
+        arguments: &[String],
+    ) -> Explanation {
+        let mut explanation = self.explain(shape, plan);
+        let mut accesses = shape.accesses.iter();
+        if accesses.clone().any(|access| self.fails_to_move_row(shape, access, arguments)) {
+            // The explanation already has the condition under which the assignment fails.
+            explanation.route = Route::Refused;
+        } else if explanation.route < Route::Scatter
+            && let Some(access) =
+                accesses.find(|access| self.converts_key(shape, access, arguments))
+        {
+            let key = Explainer { router: self, shape, plan }.qualified_key(access);
+            explanation = Explanation {
+                route: Route::Scatter,
+                reason: format!(
+                    "Comparing {key} with a decimal number converts it, so every shard is asked."
+                ),
+                remedy: "Pass the value as an integer.".into(),
+                needs_attention: true,
+            };
+        }
+        explanation
+    }
+
     /// Explains the plan that this router made for `shape`.
     #[must_use]
     pub fn explain(&self, shape: &Shape, plan: &Plan) -> Explanation {

@@ -17,10 +17,11 @@ mod reach;
 mod refusals;
 mod writes;
 
-use crate::shape::{Access, Operation, Shape};
+use crate::shape::{Access, Binding, Operation, Shape};
 use crate::values::value_hashes;
-use crate::{Abilities, KeyUpdates, Layout, Route, Schema, Sharding, Table};
+use crate::{Abilities, Joins, KeyUpdates, Layout, Route, Schema, Sharding, Table};
 use alloc::{string::String, vec::Vec};
+use shardlab_sql_value::Type;
 
 /// Routes statements under one design on one target.
 #[derive(Clone, Copy)]
@@ -320,6 +321,29 @@ impl<'a> Router<'a> {
                 let new = value_hashes(&item.value, arguments);
                 !old.is_empty() && !new.is_empty() && old != new
             })
+    }
+
+    /// Whether a call compares an integer key with a literal such as `1.0`, to whose type the target
+    /// then converts the key.
+    pub(crate) fn converts_key(
+        &self,
+        shape: &Shape,
+        access: &Access,
+        arguments: &[String],
+    ) -> bool {
+        let is_decimal = |literal: &String| literal.contains('.') && literal.parse::<f64>().is_ok();
+        let is_converted = |&column: &usize| {
+            let parameters = match shape.binding(access, column) {
+                Binding::Parameter(position) => core::slice::from_ref(position),
+                Binding::List(positions) => positions,
+                _ => &[],
+            };
+            self.table(access).columns[column].data_type.is_some_and(Type::is_integer)
+                && parameters.iter().filter_map(|&position| arguments.get(position)).any(is_decimal)
+        };
+        self.abilities.joins == Joins::OnCoordinator
+            && access.operation != Operation::Insert
+            && self.sharding(access).is_some_and(|sharding| sharding.key.iter().any(is_converted))
     }
 
     /// Whether an UPDATE or an upsert may change the access's shard key.

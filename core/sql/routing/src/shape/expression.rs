@@ -12,12 +12,12 @@
 //!
 //! The crate root defines *access*.
 
-use super::Binding;
 use super::casts::{CastEffect, cast_effect, cast_type};
 use super::classes::TermId;
 use super::literals::value_of;
 use super::rewrite::parameter_position;
 use super::walker::{Parameters, Result, Walker};
+use super::{Binding, SystemColumn};
 use alloc::{vec, vec::Vec};
 use shardlab_sql_syntax::ast::{
     ChainLink, CompositeExpr, Expr, ExprKind, FunctionCall, Query, Select, SelectItem, Subscript,
@@ -232,7 +232,7 @@ impl Walker<'_> {
             ExprKind::Column { table, name } => {
                 walker.charge_lookups(1)?;
                 let column = walker.resolve(table.as_ref(), &name.text);
-                let term = column.unwrap_or_else(|| walker.classes.add(Binding::Free));
+                let term = column.unwrap_or_else(|| walker.unlisted_column(&name.text));
                 walker.charge_use(term)?;
                 Ok(term)
             }
@@ -248,6 +248,17 @@ impl Walker<'_> {
             }
             _ => walker.operator(expr),
         })
+    }
+
+    /// The term of a column that no source lists, which may be a system column.
+    fn unlisted_column(&mut self, name: &str) -> TermId {
+        let used = match name {
+            "ctid" => SystemColumn::Address,
+            "xmin" | "xmax" => SystemColumn::Version,
+            _ => SystemColumn::None,
+        };
+        self.classes.shape.system_column = self.classes.shape.system_column.max(used);
+        self.classes.add(Binding::Free)
     }
 
     /// The term of a literal or a parameter. A parameter's position is also its term ID.

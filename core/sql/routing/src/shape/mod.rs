@@ -67,8 +67,21 @@ pub struct Shape {
     pub locks_rows: bool,
     /// The most demanding option of those clauses.
     pub lock_option: LockOption,
+    /// The most demanding of the system columns that the statement uses.
+    pub system_column: SystemColumn,
     /// Whether the statement has a recursive CTE or grouping sets, which read rows repeatedly.
     pub iterates: bool,
+}
+
+/// A column by which PostgreSQL describes the storage of a row on its own server.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum SystemColumn {
+    #[default]
+    None,
+    /// `ctid`, the address of the row.
+    Address,
+    /// `xmin` or `xmax`, the transactions that wrote the row's version and that replace it.
+    Version,
 }
 
 /// An addition to FOR UPDATE or FOR SHARE that the shard itself must carry out.
