@@ -7,6 +7,10 @@
 //! Evidence from the log, which `trace` collects, and from statistics is preferred. Where it is
 //! missing, the column's type, default and English name serve as hints. This module only states the
 //! findings; `search` puts a price on them.
+//!
+//! A recording is no evidence of a hot value, because it may show tests. If those use two gyms as
+//! fixtures, each has half of the calls, although production may have 5,000 gyms of equal size. The
+//! share that a recording shows is therefore kept apart, and only leads to a question.
 
 #[cfg(test)]
 mod tests;
@@ -14,7 +18,7 @@ mod trace;
 mod updates;
 
 use crate::access::{Analysis, names, unique_keys};
-use crate::model::{Column, Input, Kind, Table};
+use crate::model::{Column, Input, Kind, Table, Workload};
 use alloc::{string::String, vec, vec::Vec};
 use trace::{ColumnTrace, Trend};
 pub(crate) use updates::assigns_whole_row;
@@ -83,8 +87,10 @@ pub struct KeyRisk {
     pub distinct: Option<f64>,
     /// The share of the rows that have the most common value.
     pub largest_row_share: Option<f64>,
-    /// The share of the logged transactions on the table that name the busiest value.
+    /// The share of the transactions on the table that name the busiest value in a server's log.
     pub largest_call_share: Option<f64>,
+    /// The same share in a recording, where the value may be a test fixture.
+    pub largest_recorded_share: Option<f64>,
     /// The share of the rows in which the column is NULL; zero without statistics.
     pub null_share: f64,
     /// Whether a statement of the workload changes the column.
@@ -109,11 +115,11 @@ pub struct KeyRisk {
 pub fn assess(input: &Input, analysis: &Analysis) -> Vec<Vec<KeyRisk>> {
     let traces = trace::collect(input, analysis);
     let tables = input.schema.tables.iter().zip(&traces);
-    tables.map(|(table, traces)| assess_table(table, traces)).collect()
+    tables.map(|(table, traces)| assess_table(table, traces, &input.workload)).collect()
 }
 
 /// `traces` has the log's evidence on each of the table's columns.
-fn assess_table(table: &Table, traces: &[ColumnTrace<'_>]) -> Vec<KeyRisk> {
+fn assess_table(table: &Table, traces: &[ColumnTrace<'_>], workload: &Workload) -> Vec<KeyRisk> {
     let keys = unique_keys(table);
     let mut risks = Vec::new();
     for (position, (column, trace)) in table.columns.iter().zip(traces).enumerate() {
@@ -123,7 +129,7 @@ fn assess_table(table: &Table, traces: &[ColumnTrace<'_>]) -> Vec<KeyRisk> {
             is_unique: keys.contains(&vec![position]),
             rows: table.rows.filter(|&rows| rows > 0).map(|rows| rows as f64),
         };
-        risks.push(facts.assess(trace));
+        risks.push(facts.assess(trace, workload));
     }
     risks
 }
@@ -140,7 +146,7 @@ struct ColumnFacts<'a> {
 }
 
 impl ColumnFacts<'_> {
-    fn assess(&self, trace: &ColumnTrace<'_>) -> KeyRisk {
+    fn assess(&self, trace: &ColumnTrace<'_>, workload: &Workload) -> KeyRisk {
         let distinct = self.counted_values().or(self.possible_values());
         // A Boolean such as `has_phone` holds no personal data, whatever its name.
         let can_be_personal = self.column.kind != Kind::Boolean;
@@ -151,12 +157,16 @@ impl ColumnFacts<'_> {
         let presumed = if is_personal { Trend::Unordered } else { self.presumed_trend() };
         let trend = trace.trend().unwrap_or(presumed);
         let is_monotonic = trend != Trend::Unordered;
+        // Tests that each create a tenant and fill it make its key rise in runs, unlike production.
+        let has_logged_runs = trend == Trend::RisingInRuns && !workload.has_recorded_sample;
         // The log is only a sample, so it can miss runs that the definition suggests.
-        let has_runs = trend == Trend::RisingInRuns || presumed == Trend::RisingInRuns;
+        let has_runs = has_logged_runs || presumed == Trend::RisingInRuns;
+        let sampled_share = trace.largest_share();
         KeyRisk {
             distinct,
             largest_row_share: self.largest_row_share(),
-            largest_call_share: trace.largest_share(),
+            largest_call_share: sampled_share.filter(|_| !workload.has_recorded_sample),
+            largest_recorded_share: sampled_share.filter(|_| workload.has_recorded_sample),
             null_share: self.column.stats.as_ref().map_or(0.0, |stats| stats.null_share),
             is_mutable: trace.is_updated,
             is_written_back: trace.is_written_back && !trace.is_updated,

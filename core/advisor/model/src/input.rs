@@ -319,6 +319,11 @@ pub struct Workload {
     /// Whether most calls come from the proxy's recordings, which usually show a test suite.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub may_show_tests: bool,
+    /// Whether most of `sample` comes from the proxy's recordings, so that its values may be those
+    /// of test fixtures. Unlike `may_show_tests`, this stays true if counters from production are
+    /// added, because they have no values.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub has_recorded_sample: bool,
     /// The time that the calls span; `None` if the input does not show it.
     pub seconds: Option<f64>,
 }

@@ -71,6 +71,11 @@ fn blind_spots(Input { schema, workload, .. }: &Input) -> Vec<String> {
             "Statement counts show neither hot keys nor cross-shard transactions. Add a csvlog or \
              a MySQL general log.",
         );
+    } else if workload.has_recorded_sample {
+        spots.push(
+            "A recording may show tests, so it cannot tell which key values are busy in \
+             production. Add a csvlog from production.",
+        );
     }
     if lacks_counts {
         spots.push(

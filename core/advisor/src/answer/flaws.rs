@@ -102,6 +102,7 @@ pub(super) fn combine(left: &KeyRisk, right: &KeyRisk) -> KeyRisk {
         distinct: product(left.distinct, right.distinct),
         largest_row_share: product(left.largest_row_share, right.largest_row_share),
         largest_call_share: product(left.largest_call_share, right.largest_call_share),
+        largest_recorded_share: product(left.largest_recorded_share, right.largest_recorded_share),
         null_share: left.null_share * right.null_share,
         is_mutable: left.is_mutable || right.is_mutable,
         is_written_back: left.is_written_back || right.is_written_back,

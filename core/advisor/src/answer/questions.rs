@@ -11,10 +11,11 @@
 //! Further questions arise where only a nullable reference keeps a table from its parent's shard,
 //! where a table is copied although nothing indicates its size, and where the decision to copy a
 //! table depends on writes that may only load test data. Finally, an ORM that saves whole rows
-//! hides whether a shard key ever changes.
+//! hides whether a shard key ever changes, and a value that is hot in a recording may only be a
+//! test fixture.
 
-use super::list;
 use super::ties::tie_question;
+use super::{list, percent};
 use crate::Advisor;
 use crate::model::{Design, Placement, Question, Table, TableDesign};
 use crate::search::{Grounds, Ranking, Rival, Size, is_migration_history};
@@ -65,8 +66,8 @@ fn tied_runner_up(ranking: &Ranking) -> Option<BTreeMap<usize, Rival>> {
     (is_tied && evaluation.obeys_pins && evaluation.overload.is_none()).then_some(rivals)
 }
 
-/// The open questions. Those about changing keys and about the runner-up come first, and the others
-/// follow by their tables' importance.
+/// The open questions. Those about changing keys, recorded skew and the runner-up come first, and
+/// the others follow by their tables' importance.
 pub(super) fn questions(
     advisor: &Advisor,
     design: &Design,
@@ -77,6 +78,13 @@ pub(super) fn questions(
     tables.sort_by(|&left, &right| grounds[right].importance.total_cmp(&grounds[left].importance));
 
     let mut questions = Vec::from_iter(about_written_back_keys(design, grounds, &tables));
+    questions.extend(tables.iter().find_map(|&table| {
+        about_recorded_skew(
+            &advisor.input.schema.tables[table],
+            &design.tables[table],
+            &grounds[table],
+        )
+    }));
     let mut differing = tables.iter().filter_map(|&table| {
         tie_question(&design.tables[table], ties.in_runner_up.get(&table)?, &grounds[table])
     });
@@ -125,6 +133,26 @@ fn about_written_back_keys(
         leave the column out of those updates. If it does, the row must move to another shard: \
         delete and insert it if that is rare, and otherwise pin the table to another key.";
     Some(Question { question, consequence: consequence.into() })
+}
+
+/// Asks whether production has the hot value that a recording shows for a table's key, if any.
+fn about_recorded_skew(table: &Table, placed: &TableDesign, grounds: &Grounds) -> Option<Question> {
+    let share = percent(grounds.unconfirmed_hot_share?);
+    let column = table.column(placed.key.first()?)?;
+    let source = if column.stats.is_some() {
+        "The statistics show no such value among the rows, but only a server log from production \
+         would tell about the calls."
+    } else {
+        "A server log or pg_stats from production would tell."
+    };
+    Some(Question {
+        question: format!("Is one value of {}.{} hot in production?", table.name, column.name),
+        consequence: format!(
+            "In the recording, one value occurs in {share} of the transactions on the table. Tests \
+             use few fixtures, so the design and its figures assume that production has no such \
+             value. If it does, that value may need a server of its own or a finer key. {source}"
+        ),
+    })
 }
 
 /// Sharding by the primary key, if the table is copied although nothing indicates its size.

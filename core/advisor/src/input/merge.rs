@@ -62,6 +62,8 @@ struct Merger {
     calls_in_periods: u64,
     /// The calls of the added recordings that come from the proxy.
     proxied_calls: u64,
+    /// The calls of all added recordings, from which the sample is drawn.
+    added_calls: u64,
 }
 
 /// Takes the recordings out of `files` and combines them.
@@ -184,6 +186,7 @@ impl Merger {
                 shows_rate,
             });
         }
+        self.added_calls = self.added_calls.saturating_add(other.calls());
         // Only the proxy's recordings have this flag.
         if other.has_unrepresentative_rate {
             self.proxied_calls += other.calls();
@@ -258,6 +261,7 @@ impl Merger {
             has_keyed_pseudonyms: self.merged.has_keyed_pseudonyms,
             has_unknown_order,
             may_show_tests,
+            has_recorded_sample: self.proxied_calls > self.added_calls / 2,
             sample,
             seconds,
         }

@@ -7,6 +7,7 @@
 
 use super::profile::Profile;
 use crate::access::ColumnId;
+use crate::risks::KeyRisk;
 
 /// The statistics of smaller tables say little about the future.
 const MIN_ROWS: u64 = 50;
@@ -30,14 +31,19 @@ pub(super) struct Distribution {
     pub excess_calls: f64,
 }
 
+/// The amount by which the `largest` share of one of a column's values exceeds an even split.
+/// Without statistics, the value is compared with a shard's even share.
+pub(super) fn excess_share(largest: f64, risk: &KeyRisk, shards: f64) -> f64 {
+    (largest - 1.0 / risk.distinct.unwrap_or(shards)).max(0.0)
+}
+
 impl Distribution {
     /// The distribution of a single column.
     pub(super) fn of(profile: &Profile<'_>, id: ColumnId) -> Self {
         let risk = &profile.risks[id.table][id.column];
-        // Without statistics, the busiest value is compared with a shard's even share.
-        let even_share = 1.0 / risk.distinct.unwrap_or(profile.shards());
-        let excess =
-            |largest: Option<f64>| largest.map_or(0.0, |share| (share - even_share).max(0.0));
+        let excess = |largest: Option<f64>| {
+            largest.map_or(0.0, |share| excess_share(share, risk, profile.shards()))
+        };
         let is_tiny = profile.tables[id.table].rows.is_some_and(|rows| rows < MIN_ROWS);
         let excess_of_value = if is_tiny { 0.0 } else { excess(risk.largest_row_share) };
         Self {

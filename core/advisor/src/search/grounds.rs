@@ -50,6 +50,7 @@ impl CostModel<'_> {
                 searches: usage.searches,
                 columns: self.column_facts(table),
                 written_back_column: key.and_then(|key| self.written_back_column(table, key)),
+                unconfirmed_hot_share: key.and_then(|key| self.space.unconfirmed_hot_share(key)),
                 relation: relations[table],
                 unchecked_column: key.and_then(|key| self.unchecked_column(table, key)),
                 blocked_reference: self.blocked_reference(table).filter(|_| !is_pinned),

@@ -13,6 +13,7 @@
 //! The parent module defines groups and states.
 
 use super::cost::{CostModel, State};
+use super::distribution::excess_share;
 use super::ranking::{LargeTenant, Measure};
 use super::space::{Key, Space};
 use super::table_cost::HARMLESS_EXCESS;
@@ -37,6 +38,15 @@ impl Space<'_> {
         let share =
             risk.largest_row_share.into_iter().chain(risk.largest_call_share).reduce(f64::max);
         share.filter(|_| is_large && key.names.len() == 1)
+    }
+
+    /// The share of a table's recorded transactions that name the key's busiest value, if it would
+    /// unbalance the shards in production and the statistics do not already show a hot value.
+    pub(super) fn unconfirmed_hot_share(&self, key: &Key) -> Option<f64> {
+        let risk = &self.profile.risks[key.origin.table][key.origin.column];
+        let (share, shards) = (risk.largest_recorded_share?, self.profile.shards());
+        let is_large = excess_share(share, risk, shards) > HARMLESS_EXCESS / shards;
+        (is_large && key.columns.len() == 1 && self.hot_value_share(key).is_none()).then_some(share)
     }
 
     /// Like `hot_value_share`, but only if the value is a tenant that the target could isolate.

@@ -70,6 +70,9 @@ pub struct Grounds {
     pub columns: BTreeMap<String, ColumnFacts>,
     /// A column that the key depends on, and that statements assign along with the whole row.
     pub written_back_column: Option<String>,
+    /// The share of the table's transactions that name one value of the key, if that value is hot
+    /// only in a recording. It has no part in the design's cost or in the sizes of its servers.
+    pub unconfirmed_hot_share: Option<f64>,
     /// The strongest relation between this table and another one of its co-location group.
     pub relation: Option<Evidence>,
     /// A nullable column that the key depends on, and of which no statistics show the NULLs.

@@ -108,7 +108,18 @@ impl Pricer<'_> {
             self.space.roles[table] != Role::Dependent && is_only_seeded(profile, table);
         has_inconclusive_writes(profile, table)
             && (self.is_small_and_static(table) || is_seeded_list)
-            && !self.is_tenant_root(table)
+            && !self.defines_tenant(table)
+    }
+
+    /// Whether the table's rows are the tenants themselves. A dependent table, such as the studios
+    /// of gyms, is in the tenant's group too, but merely refers to the tenant.
+    fn defines_tenant(&self, table: usize) -> bool {
+        let space = self.space;
+        let is_own_widest_group =
+            |group: &Group| group.owner == Some(table) && group.reach >= self.nearby_reach[table];
+        self.is_tenant_root(table)
+            && (space.roles[table] != Role::Dependent
+                || space.groups.iter().any(is_own_widest_group))
     }
 
     /// Whether the input shows that the table is small, that it is a minor part of the database,
@@ -130,7 +141,8 @@ impl Pricer<'_> {
             && is_rarely_written(profile, table)
     }
 
-    /// Whether the table defines the entity by which its part of the schema would be sharded.
+    /// Whether the table has the key of the entity by which its part of the schema would be
+    /// sharded. A table that depends on no other then defines that entity.
     fn is_tenant_root(&self, table: usize) -> bool {
         let space = self.space;
         let reach = space.widest_reach(table);

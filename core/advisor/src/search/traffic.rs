@@ -14,6 +14,9 @@
 //! is 1 for a call to one shard and 0 for a scatter. A call to m of k shards has (k - m) / (k - 1),
 //! because it is as heavy as that mixture of the two.
 //!
+//! The calls of a recording are not attributed, since its values may be a few test fixtures. The
+//! figures about tenants then rest on statistics alone, as they do without a log.
+//!
 //! The parent module defines groups and states.
 
 use super::cost::CostModel;
@@ -43,7 +46,7 @@ const MIN_TABLE_CALLS: f64 = 100.0;
 pub(super) struct Traffic {
     /// The mean number of shards that a call touches.
     pub shards_per_call: f64,
-    /// The number of understood calls in the sample; zero without a log.
+    /// The number of understood calls in the sample; zero without a server's log.
     pub sampled_calls: f64,
     /// The sampled calls that use an unsharded table.
     pub first_shard_calls: f64,
@@ -198,7 +201,7 @@ impl CostModel<'_> {
         }
         let shards_per_call = shards_per_call.get().unwrap_or(1.0);
         let mut traffic = Traffic { shards_per_call, ..Traffic::default() };
-        if profile.is_traced() {
+        if profile.is_traced() && !profile.input.workload.has_recorded_sample {
             let keys = (0..state.len()).filter_map(|table| self.key(state, table));
             let groups: BTreeSet<usize> = keys.map(|key| key.group).collect();
             for calls in &profile.sample {

@@ -7,6 +7,7 @@ pub(crate) mod large_tenant;
 mod order;
 mod pins;
 mod planted;
+mod recorded_skew;
 mod safety;
 mod scale;
 mod seeds;
@@ -15,6 +16,7 @@ mod tenant_share;
 mod viability;
 mod whole_rows;
 
+use serde_json::json;
 use shardlab_advisor::model::{Design, Input, Options, Placement, Template};
 use shardlab_advisor::{
     Advisor,
@@ -28,6 +30,22 @@ fn input(schema: &str, statements: &[(u64, &str)]) -> Input {
         |&(calls, sql): &(u64, &str)| Template { sql: sql.into(), calls, ..Template::default() };
     input.workload.templates = statements.iter().map(template).collect();
     input
+}
+
+/// A recording of the proxy. Each call is a transaction's number, a statement and its argument.
+fn recording<'a>(calls: impl Iterator<Item = (u64, &'a str, u64)>) -> String {
+    let header = json!({"shardlab_recording": {"version": 1, "pseudonyms": true}});
+    let lines = calls.map(|(transaction, sql, argument)| {
+        json!({"call": {"time": "2027-01-04T14:19:58Z", "session": 1,
+            "transaction": transaction, "sql": sql, "arguments": [argument.to_string()]}})
+    });
+    [header].into_iter().chain(lines).map(|line| line.to_string() + "\n").collect()
+}
+
+/// Reads files that are given by their names and texts.
+fn read_texts(files: &[(&str, &str)]) -> Input {
+    let files = files.iter().map(|&(name, text)| InMemoryFile { name, bytes: text.as_bytes() });
+    read_all(&files.collect::<Vec<_>>()).unwrap()
 }
 
 /// Gives the named tables their sizes in bytes, with rows of 100 bytes.

@@ -1,9 +1,7 @@
 //! Writes that only load seed rows or fixtures do not keep a small table from being copied.
 
-use super::{assert_advice, best, input, with_sizes};
-use serde_json::json;
+use super::{assert_advice, best, input, read_texts, recording, with_sizes};
 use shardlab_advisor::Advisor;
-use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::{Basis, Input, Options, Pin, Placement, Reason, Target};
 
 const CLINICS: &str = "
@@ -37,17 +35,15 @@ fn counted(calls: u64, sql: &str) -> Input {
 
 /// The same calls in a recording. Call number `n` of each statement is in the `n`th transaction.
 fn recorded(calls: u64, sql: &str) -> Input {
-    let mut lines = vec![json!({"shardlab_recording": {"version": 1, "pseudonyms": true}})];
-    for transaction in 0..600 {
-        let statements = TRAFFIC.into_iter().chain([(calls, sql)]);
-        for (_, sql) in statements.filter(|&(calls, _)| transaction < calls) {
-            lines.push(json!({"call": {"time": "2027-01-04T14:19:58Z", "session": 1,
-                "transaction": transaction, "sql": sql, "arguments": [transaction.to_string()]}}));
-        }
-    }
-    let recording: String = lines.iter().map(|line| line.to_string() + "\n").collect();
-    let files = [("schema.sql", CLINICS), ("recording.jsonl", &recording)];
-    read_all(&files.map(|(name, text)| InMemoryFile { name, bytes: text.as_bytes() })).unwrap()
+    recorded_on(CLINICS, &[&TRAFFIC[..], &[(calls, sql)]].concat())
+}
+
+fn recorded_on(schema: &str, statements: &[(u64, &str)]) -> Input {
+    let calls = (0..600).flat_map(|transaction| {
+        let remaining = statements.iter().filter(move |&&(calls, _)| transaction < calls);
+        remaining.map(move |&(_, sql)| (transaction, sql, transaction))
+    });
+    read_texts(&[("schema.sql", schema), ("recording.jsonl", &recording(calls))])
 }
 
 fn advise(input: Input, target: Target, pins: Vec<Pin>) -> Advisor {
@@ -97,4 +93,20 @@ fn a_join_across_shards_is_not_denied() {
     let input = with_sizes(counted(300, INSERT), &[("drugs", 1 << 40)]);
     let reason = reason_for_drugs(&advise(input, Target::Vitess, pins));
     assert!(reason.explanation.starts_with("Statements join the table by id, but"), "{reason:?}");
+}
+
+#[test]
+fn fixtures_do_not_keep_a_small_child_of_the_tenant_from_being_copied() {
+    let schema = format!(
+        "{CLINICS}
+        create table wards (id serial primary key, clinic_id bigint not null references clinics);
+        create table stays (id bigint primary key, ward_id int references wards);"
+    );
+    let join = (100, "select * from stays join wards on wards.id = ward_id where stays.id = $1");
+    for inserts in [0, 10, 300] {
+        let fixtures = (inserts, "insert into wards (clinic_id) values ($1)");
+        let input = recorded_on(&schema, &[&TRAFFIC[..], &[join, fixtures]].concat());
+        let input = with_sizes(input, &[("wards", 1 << 22), ("stays", 1 << 40)]);
+        assert_advice(&sized(input, Target::Postgres), "wards=reference clinics=id");
+    }
 }
