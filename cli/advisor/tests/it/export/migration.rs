@@ -13,7 +13,13 @@ const HELPERS: &str = include_str!("fixtures/online/common.sh");
 const LAST_LINE: &str = "The script has ended";
 
 pub(super) fn run(case: &Case, script: &str) {
-    let Some(rehearsal) = Rehearsal::start(Target::Postgres, "true") else { return };
+    run_with_settings(case, script, &[]);
+}
+
+fn run_with_settings(case: &Case, script: &str, settings: &[&str]) {
+    let Some(rehearsal) = Rehearsal::start_with_settings(Target::Postgres, "true", settings) else {
+        return;
+    };
     for database in ["source", "target", "shard0", "shard1"] {
         rehearsal.recreate(database);
     }
@@ -126,6 +132,13 @@ fn names_the_orphans_that_the_target_has_sent_back() {
 #[ignore = "full tier: needs PostgreSQL"]
 fn explains_a_stopped_subscription_and_notices_a_skipped_change() {
     run(&fixture(""), include_str!("fixtures/online/stalls.sh"));
+}
+
+#[test]
+#[ignore = "full tier: needs PostgreSQL"]
+fn tells_a_starting_subscription_from_a_stopped_one() {
+    let default_interval = ["wal_retrieve_retry_interval=5s"];
+    run_with_settings(&fixture(""), include_str!("fixtures/online/starting.sh"), &default_interval);
 }
 
 #[test]

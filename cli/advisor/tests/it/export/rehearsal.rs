@@ -44,11 +44,21 @@ fn needs_source(command: &str) -> bool {
 impl Rehearsal {
     /// `None` if PostgreSQL is missing, or if `probe`, a shell command, finds a tool missing.
     pub(super) fn start(target: Target, probe: &str) -> Option<Self> {
+        Self::start_with_settings(target, probe, &[])
+    }
+
+    /// Like `start`, with `overrides` in place of the usual settings of the same names.
+    pub(super) fn start_with_settings(
+        target: Target,
+        probe: &str,
+        overrides: &[&str],
+    ) -> Option<Self> {
+        let settings = [&SETTINGS, overrides].concat();
         let probe = format!("type psql && {probe}");
         let found = run(Command::new("bash").args(["-c", &probe]))
             .and_then(|_| Package::POSTGRES.find(None));
         let directory = found.map_err(report_skipped).ok()?;
-        let rehearsal = Self { server: Postgres::start(&directory, 1, &SETTINGS).unwrap(), target };
+        let rehearsal = Self { server: Postgres::start(&directory, 1, &settings).unwrap(), target };
         rehearsal.connect("template1").batch_execute(NEWER_FUNCTIONS).unwrap();
         Some(rehearsal)
     }

@@ -4,6 +4,11 @@
 -- count of the errors. A subscription is therefore considered stopped if none of its workers
 -- survives a short observation, or if it has not passed the transaction at which it last failed.
 --
+-- A healthy subscription has no worker at first either, as happens after a switch. PostgreSQL's
+-- launcher starts workers once per `wal_retrieve_retry_interval`, and a request that comes too
+-- early makes it sleep for another whole interval. Unless there is a sign of failure, the
+-- observation therefore lasts two such intervals longer.
+--
 -- migration-conflicts.sql records a violated constraint on the source. Any other error exists only
 -- in the server's log, so the end of that is searched, if it is a text file in English.
 --
@@ -60,19 +65,40 @@ CREATE FUNCTION shardlab.stall_reason(s shardlab.subscriptions) RETURNS text LAN
     FROM shardlab.logged_error(s)
 $$;
 
--- The stopped subscriptions. Those that may be just starting are observed for three seconds.
+-- Whether a subscription without a lasting worker may only be waiting for the launcher.
+CREATE FUNCTION shardlab.may_be_starting(s shardlab.subscriptions, earlier_errors bigint)
+RETURNS boolean LANGUAGE sql AS $$
+    SELECT s.is_enabled AND s.blocker IS NULL AND s.errors IS NOT DISTINCT FROM earlier_errors
+        AND NOT EXISTS (SELECT FROM shardlab.conflicts WHERE stream = s.name)
+$$;
+
+-- The stopped subscriptions. The function returns as soon as all of them have a lasting worker.
 CREATE FUNCTION shardlab.stalls() RETURNS TABLE (stream text, reason text) LANGUAGE plpgsql AS $$
 DECLARE
     -- The reverse subscriptions are disabled for as long as the source takes writes.
     suspects shardlab.subscriptions[] := ARRAY(SELECT s FROM shardlab.subscriptions s
         WHERE name ^@ 'shardlab_' AND (is_enabled OR to_regclass('shardlab.closed') IS NOT NULL));
+    first_states constant shardlab.subscriptions[] := suspects;
+    short_deadline constant timestamptz := clock_timestamp() + interval '3s';
+    launch_delay constant interval := 2 * current_setting('wal_retrieve_retry_interval')::interval;
+    is_announced boolean := false;
 BEGIN
-    FOR attempt IN 1..30 LOOP
+    LOOP
         suspects := ARRAY(
             SELECT s FROM shardlab.subscriptions s JOIN unnest(suspects) earlier USING (name)
             WHERE s.tables_to_copy = earlier.tables_to_copy
                 AND NOT (s.is_running AND s.blocker IS NULL));
-        EXIT WHEN cardinality(suspects) = 0;
+        EXIT WHEN cardinality(suspects) = 0 OR clock_timestamp() > short_deadline + launch_delay;
+        IF clock_timestamp() > short_deadline THEN
+            EXIT WHEN NOT EXISTS (
+                SELECT FROM unnest(suspects) s JOIN unnest(first_states) earlier USING (name)
+                WHERE shardlab.may_be_starting(s, earlier.errors));
+            IF NOT is_announced THEN
+                RAISE INFO 'A subscription may be starting; waiting up to % more seconds for it',
+                    ceil(extract(epoch FROM launch_delay));
+                is_announced := true;
+            END IF;
+        END IF;
         PERFORM pg_sleep(0.1), pg_stat_clear_snapshot();
     END LOOP;
     -- A worker may spend a long time in a transaction before it fails again.
