@@ -31,6 +31,7 @@
 mod call;
 mod comparison;
 mod figures;
+mod generated_keys;
 mod mongodb;
 mod outcome;
 mod postgres;
@@ -42,8 +43,8 @@ mod transactions;
 pub use self::postgres::migration::{MigrationReport, Phase, StepRun, WriteCounts};
 pub use mongodb::to_bson;
 pub use outcome::{
-    Calls, Exception, FigureCheck, KeyUpdate, Omission, StatementCheck, TableCheck,
-    TransactionCounts, Unit, Verification,
+    Calls, DifferingTransaction, Exception, FigureCheck, KeyUpdate, Omission, StatementCheck,
+    TableCheck, TransactionCounts, Unit, Verification,
 };
 
 use crate::Result;
@@ -226,6 +227,7 @@ impl<'a> Experiment<'a> {
         notes.extend(self.notes());
         let is_traced = self.advisor.input.workload.is_traced;
         let mut verification = Verification {
+            differing_transaction: transactions::find_differing(&self, &replay.transactions),
             transactions: is_traced.then(|| transactions::count(&replay.transactions)),
             engine,
             tables,

@@ -26,6 +26,8 @@ pub struct Verification {
     pub figures: Vec<FigureCheck>,
     /// `None` if the input does not show transactions.
     pub transactions: Option<TransactionCounts>,
+    /// An example, if the share of cross-shard transactions differs from the observed one.
+    pub differing_transaction: Option<DifferingTransaction>,
     /// The share of the understood calls whose templates have a compared call.
     pub coverage: f64,
     pub notes: Vec<String>,
@@ -93,6 +95,18 @@ pub struct TransactionCounts {
     pub left_out: BTreeMap<Omission, u64>,
 }
 
+/// A replayed transaction that contradicts the report. It omits the arguments, because they are the
+/// user's data.
+#[derive(Clone, Debug, Serialize)]
+pub struct DifferingTransaction {
+    /// Its distinct templates in the order of their first calls, as positions in
+    /// `Verification::statements`.
+    pub templates: Vec<usize>,
+    /// The probability of spanning shards that the analysis gives to the transaction.
+    pub expected_probability: f64,
+    pub observed_shards: usize,
+}
+
 /// A reason for which the replay does not show the shards that a transaction would use.
 /// `description` explains each variant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -100,6 +114,7 @@ pub struct TransactionCounts {
 pub enum Omission {
     Refused,
     AddedKey,
+    GeneratedKey,
     DependsOnRows,
     CallNotCompared,
 }
@@ -203,6 +218,10 @@ impl Omission {
             Self::Refused => "a statement was refused",
             Self::AddedKey => {
                 "an INSERT ran with an added key, which need not match the keys of the other calls"
+            }
+            Self::GeneratedKey => {
+                "a call may name a key that an earlier INSERT generated, and the replay generates \
+                 another"
             }
             Self::DependsOnRows => "the shards of a call depend on the generated rows",
             Self::CallNotCompared => "a call had an exception or was not compared",

@@ -9,6 +9,7 @@
 //! The prediction also notes where an `Exception` could apply to a table.
 
 use super::call::PlannedCall;
+use super::generated_keys::KeyUse;
 use super::{Exception, Experiment, Shards};
 use shardlab_routing::shape::{Access, Operation};
 use shardlab_routing::{Keys, Reach, Router, SideEffectKind};
@@ -26,6 +27,7 @@ pub(super) struct Prediction {
     pub(super) index_write: IndexWrite,
     /// The places that the call needs. Each of them gets its shard independently of the others.
     pub(super) places: BTreeSet<Place>,
+    pub(super) key_uses: Vec<KeyUse>,
     /// Whether the number of keys depends on the rows, as it does in INSERT … SELECT.
     pub(super) depends_on_rows: bool,
 }
@@ -222,7 +224,10 @@ impl<'a> Predictor<'a> {
         }
         let hashed = keys.iter().map(|key| table.sharding.rule.shard(key, shard_count));
         self.shards_of(access).known.extend(hashed);
-        self.prediction.places.extend(keys.into_iter().map(|value| Place::Key { group, value }));
+        for place in keys.into_iter().map(|value| Place::Key { group, value }) {
+            self.prediction.places.insert(place.clone());
+            self.prediction.key_uses.push(KeyUse::Named { table: access.table, place });
+        }
     }
 
     /// Allows for keys whose values are unknown here. One such key may add one shard, and several
@@ -231,6 +236,9 @@ impl<'a> Predictor<'a> {
         let further_shards = if count == Keys::One { 1 } else { self.shard_count() };
         self.shards_of(access).unknown += further_shards;
         let group = self.router.colocation(access.table);
+        if access.operation == Operation::Insert {
+            self.prediction.key_uses.push(KeyUse::Generated { table: access.table, group });
+        }
         let arguments = self.call.statement.arguments.clone();
         self.prediction.places.insert(Place::ComputedKey { group, classes, arguments });
     }

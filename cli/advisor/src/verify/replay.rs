@@ -11,6 +11,7 @@
 
 use super::call::PlannedCall;
 use super::comparison::{Comparison, Observation, Verdict};
+use super::generated_keys::{KeyUse, names_generated_key};
 use super::prediction::{Place, predict};
 use super::transactions::{PlannedTemplate, TransactionSample, plan_templates};
 use super::{Exception, Experiment, Omission, Shards, StatementCheck, progress};
@@ -45,6 +46,7 @@ struct Outcome {
     /// `None` if the call was refused, or if its shards depend on the generated rows.
     servers: Option<Shards>,
     places: BTreeSet<Place>,
+    key_uses: Vec<KeyUse>,
 }
 
 /// A replay in progress.
@@ -105,7 +107,7 @@ impl Replayer<'_> {
         run: &mut impl FnMut(&PlannedCall<'_>) -> Result<Response>,
     ) -> Result<Option<TransactionSample>> {
         let router = self.experiment.router();
-        let (mut transaction, mut uses_tables) = (TransactionSample::default(), false);
+        let (mut transaction, mut key_uses) = (TransactionSample::default(), Vec::new());
         for statement in calls {
             let outcome = self.replay_call(statement, run)?;
             // The report ignores a call that is not understood, and no shard sees one that uses
@@ -115,7 +117,9 @@ impl Replayer<'_> {
             if shape.accesses.is_empty() {
                 continue;
             }
-            uses_tables = true;
+            if !transaction.templates.contains(&statement.template) {
+                transaction.templates.push(statement.template);
+            }
             // An added key is a guess, which need not agree with the keys of the other calls.
             let is_faithful = !statement.has_added_keys || calls.len() == 1;
             let omission = match outcome {
@@ -123,15 +127,21 @@ impl Replayer<'_> {
                 Some(Outcome { observed_route: Route::Refused, .. }) => Omission::Refused,
                 Some(Outcome { servers: None, .. }) => Omission::DependsOnRows,
                 Some(_) if !is_faithful => Omission::AddedKey,
-                Some(Outcome { servers: Some(servers), places, .. }) => {
+                Some(Outcome { servers: Some(servers), places, key_uses: uses, .. }) => {
                     transaction.analysis.add(&router, shape, plan, &statement.arguments);
                     transaction.servers.extend(servers);
                     transaction.places.extend(places);
+                    key_uses.extend(uses);
                     continue;
                 }
             };
             transaction.unobserved.get_or_insert(omission);
         }
+        let Experiment { advisor, design, .. } = self.experiment;
+        if names_generated_key(&advisor.input.schema, design, &key_uses) {
+            transaction.unobserved.get_or_insert(Omission::GeneratedKey);
+        }
+        let uses_tables = !transaction.templates.is_empty();
         Ok(uses_tables.then_some(transaction))
     }
 
@@ -183,7 +193,13 @@ impl Replayer<'_> {
         let has_many_entries = observation.writes_index && observation.changed_rows > Some(1);
         let is_countable = !prediction.depends_on_rows && !has_many_entries;
         let servers = is_countable.then_some(observation.servers);
-        Outcome { verdict, observed_route, servers, places: prediction.places }
+        Outcome {
+            verdict,
+            observed_route,
+            servers,
+            places: prediction.places,
+            key_uses: prediction.key_uses,
+        }
     }
 
     /// Adds an outcome to its template's check, and returns it if it counts in the figures.
@@ -216,7 +232,13 @@ impl Replayer<'_> {
 }
 
 fn refusal(verdict: Verdict) -> Outcome {
-    Outcome { verdict, observed_route: Route::Refused, servers: None, places: BTreeSet::new() }
+    Outcome {
+        verdict,
+        observed_route: Route::Refused,
+        servers: None,
+        places: BTreeSet::new(),
+        key_uses: Vec::new(),
+    }
 }
 
 fn key_move_verdict(route: Route) -> Verdict {

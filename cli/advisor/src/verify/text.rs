@@ -31,6 +31,7 @@ impl Display for Verification {
         let header =
             ["", "figure", "report", "coverage", "expected there", "observed", "tolerance"];
         write_table(out, header, self.figures.iter().map(figure_row))?;
+        self.write_differing_transaction(out)?;
         self.write_omissions(out)?;
         writeln!(out)?;
         for note in &self.notes {
@@ -57,6 +58,20 @@ impl Verification {
             }
         }
         Ok(())
+    }
+
+    fn write_differing_transaction(&self, out: &mut Formatter<'_>) -> Result {
+        let Some(transaction) = &self.differing_transaction else { return Ok(()) };
+        writeln!(out, "\nA transaction that differs")?;
+        for &template in &transaction.templates {
+            writeln!(out, "  {}", abbreviate(&self.statements[template].sql))?;
+        }
+        writeln!(
+            out,
+            "    it used {}, and the report gives it a chance of {} to span shards",
+            pluralize(transaction.observed_shards, "shard"),
+            percent(transaction.expected_probability)
+        )
     }
 
     fn write_omissions(&self, out: &mut Formatter<'_>) -> Result {

@@ -14,7 +14,9 @@
 
 use super::figures::EXCEPTION_SHARE;
 use super::prediction::Place;
-use super::{Experiment, FigureCheck, Omission, Shards, TransactionCounts, Unit};
+use super::{
+    DifferingTransaction, Experiment, FigureCheck, Omission, Shards, TransactionCounts, Unit,
+};
 use shardlab_advisor::search::cross_shard_probability;
 use shardlab_routing::{Plan, Router, Shape, Transaction};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +29,8 @@ const MIN_REPORT_SAMPLE: f64 = 500.0;
 /// The calls of one transaction whose shards were observed.
 #[derive(Default)]
 pub(super) struct TransactionSample {
+    /// The distinct templates that use a table, including those of unobserved calls.
+    pub(super) templates: Vec<usize>,
     /// The analysis of these calls, as the user wrote them.
     pub(super) analysis: Transaction,
     pub(super) servers: Shards,
@@ -71,6 +75,33 @@ pub(super) fn compare(
     let observed = observed_share(reported, transactions, shards, colocates_tables);
     let analyzed = analyzed_share(reported, experiment, transactions.len());
     observed.into_iter().chain(analyzed.filter(FigureCheck::differs))
+}
+
+/// If the observed share differs from the expected one, finds the transaction that departs furthest
+/// from its own expectation in the same direction.
+pub(super) fn find_differing(
+    experiment: &Experiment<'_>,
+    transactions: &[TransactionSample],
+) -> Option<DifferingTransaction> {
+    let reported = experiment.advisor.ranking.candidates[0].estimated.cross_shard_share?;
+    let shards = experiment.advisor.options.shards as f64;
+    let colocates_tables = experiment.abilities.colocates_tables;
+    let figure = observed_share(reported, transactions, shards, colocates_tables)
+        .filter(FigureCheck::differs)?;
+    let expectation =
+        |transaction: &TransactionSample| cross_shard_probability(&transaction.analysis, shards);
+    let departure = |transaction: &TransactionSample| {
+        let excess = f64::from(transaction.servers.len() > 1) - expectation(transaction);
+        excess * (figure.observed - figure.expected).signum()
+    };
+    let compared = transactions.iter().filter(|transaction| transaction.omission().is_none());
+    let furthest = compared.max_by(|left, right| departure(left).total_cmp(&departure(right)))?;
+    Some(DifferingTransaction {
+        templates: furthest.templates.clone(),
+        expected_probability: expectation(furthest),
+        // As in the report, a transaction that needs no particular shard still runs on one server.
+        observed_shards: furthest.servers.len().max(1),
+    })
 }
 
 fn observed_share(

@@ -3,6 +3,7 @@
 mod applications;
 mod changes;
 mod differential;
+mod generated_keys;
 mod prepared;
 mod report;
 
