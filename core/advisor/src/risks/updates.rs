@@ -10,7 +10,7 @@
 //! `SET agency_id = $1, ... WHERE agency_id = $4`. Otherwise a column that is only written back is
 //! taken to be constant, and the report asks whether it is.
 
-use crate::access::{Access, Binding, ColumnId, Operation, Shape};
+use crate::access::{Access, Binding, Operation, Shape};
 use crate::model::{Call, Table};
 
 /// An ORM may leave out a few columns, such as the time of creation.
@@ -40,9 +40,7 @@ pub(super) fn changes_value(
         return None;
     }
     let &Binding::Parameter(old) = shape.binding(access, column) else { return None };
-    // The assigned parameter is taken to be the first other one that belongs to the column.
-    let id = ColumnId { table: access.table, column };
-    let is_assigned = |&position: &usize| position != old && shape.parameters[position] == Some(id);
-    let new = (0..shape.parameters.len()).find(is_assigned)?;
+    let assigned = access.assignments.iter().find(|assigned| assigned.column == column)?;
+    let Binding::Parameter(new) = assigned.value else { return None };
     Some(calls.iter().any(|call| call.arguments.get(new) != call.arguments.get(old)))
 }

@@ -187,7 +187,8 @@ impl Tally {
         }
         self.transactions += 1;
         let has_only_local_calls = log.worst_route == Route::OneShard;
-        // The better routes do not tell whether a statement writes several shards or only reads them.
+        // The better routes do not tell whether a statement writes several shards or only reads
+        // them.
         let is_evident = log.calls == 1 && log.worst_route >= Route::EveryCopy;
         let (category, reason, remedy) = match log.transaction.spread() {
             Spread::WritesSeveral if !is_evident => (

@@ -327,7 +327,8 @@ fn push_into_inner_join(
 }
 
 /// Turns each LEFT join at the top of `plan` into an inner join, if one of the `conditions` above
-/// the plan rejects the rows that it pads with NULLs. Those conditions themselves stay where they are.
+/// the plan rejects the rows that it pads with NULLs. Those conditions themselves stay where they
+/// are.
 fn reduce_left_joins(plan: &mut LogicalPlan, conditions: &[PlanExpr]) {
     match &mut plan.operation {
         LogicalOp::InnerJoin(inputs, _) => {

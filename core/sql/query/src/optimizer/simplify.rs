@@ -58,7 +58,8 @@ fn constant_truth(condition: &PlanExpr) -> Option<bool> {
 }
 
 /// The condition that is true exactly where `condition` is false, with the NOT moved inwards until
-/// it reveals an equality or meets anything else. For example, `a <> 1 OR b` gives `a = 1 AND NOT b`.
+/// it reveals an equality or meets anything else. For example, `a <> 1 OR b` gives `a = 1 AND NOT
+/// b`.
 fn negated(condition: PlanExpr) -> PlanExpr {
     match condition {
         Expr::Not(operand) => *operand,

@@ -22,8 +22,8 @@ const MAX_FINDINGS: usize = 3;
 /// A statement's route, with its reason and a remedy, each in complete sentences.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Explanation {
-    /// The route of the statement as it is written. That is `Refused` if it would fail or change its
-    /// meaning, whereas its `Plan` describes it after the necessary change.
+    /// The route of the statement as it is written. That is `Refused` if it would fail or change
+    /// its meaning, whereas its `Plan` describes it after the necessary change.
     pub route: Route,
     pub reason: String,
     pub remedy: String,

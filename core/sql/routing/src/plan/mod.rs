@@ -17,7 +17,7 @@ mod reach;
 mod refusals;
 mod writes;
 
-use crate::shape::{Access, Binding, Operation, Shape};
+use crate::shape::{Access, Assigned, Binding, Operation, Shape};
 use crate::values::value_hashes;
 use crate::{Abilities, Joins, KeyUpdates, Layout, Route, Schema, Sharding, Table};
 use alloc::{string::String, vec::Vec};
@@ -305,6 +305,12 @@ impl<'a> Router<'a> {
         access.operation == Operation::Insert && self.sharding(access).is_some_and(lacks_key)
     }
 
+    /// The items of an UPDATE's SET clause that name a column of the shard key.
+    fn key_assignments<'s>(&'s self, access: &'s Access) -> impl Iterator<Item = &'s Assigned> {
+        let key = self.sharding(access).map_or(&[][..], |sharding| &sharding.key);
+        access.assignments.iter().filter(|item| key.contains(&item.column))
+    }
+
     /// Whether the arguments of a call show that an UPDATE gives the shard key another value than
     /// its filter does, on a target that cannot move a row.
     pub(crate) fn fails_to_move_row(
@@ -313,8 +319,7 @@ impl<'a> Router<'a> {
         access: &Access,
         arguments: &[String],
     ) -> bool {
-        let key = self.sharding(access).map_or(&[][..], |sharding| &sharding.key);
-        let mut assigned = access.assignments.iter().filter(|item| key.contains(&item.column));
+        let mut assigned = self.key_assignments(access);
         self.abilities.key_updates != KeyUpdates::Move
             && assigned.any(|item| {
                 let old = value_hashes(shape.binding(access, item.column), arguments);
@@ -323,8 +328,8 @@ impl<'a> Router<'a> {
             })
     }
 
-    /// Whether a call compares an integer key with a literal such as `1.0`, to whose type the target
-    /// then converts the key.
+    /// Whether a call compares an integer key with a literal such as `1.0`, to whose type the
+    /// target then converts the key.
     pub(crate) fn converts_key(
         &self,
         shape: &Shape,

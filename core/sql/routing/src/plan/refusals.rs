@@ -71,8 +71,7 @@ impl Router<'_> {
     }
 
     fn refuses_key_assignment(&self, access: &Access, reach: Reach) -> bool {
-        let key = self.sharding(access).map_or(&[][..], |sharding| &sharding.key);
-        let mut assigned = access.assignments.iter().filter(|item| key.contains(&item.column));
+        let mut assigned = self.key_assignments(access);
         match self.abilities.key_updates {
             KeyUpdates::Move | KeyUpdates::FailIfMoved => false,
             // One assigned value is assumed to be the one in the filter; see the parent module.

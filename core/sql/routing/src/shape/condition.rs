@@ -301,8 +301,8 @@ impl<'a> Walker<'a> {
         Ok(opaque_if(converts_column, equate_fields(&fields, &values)))
     }
 
-    /// The type of `expr`, whose term is `term`, if it is a cast or a column. A bare parameter takes
-    /// the type of whatever it is compared with.
+    /// The type of `expr`, whose term is `term`, if it is a cast or a column. A bare parameter
+    /// takes the type of whatever it is compared with.
     fn type_of(&self, expr: &Expr, term: TermId) -> Option<Type> {
         cast_type(expr).or_else(|| self.column_type(term))
     }

@@ -130,8 +130,8 @@ impl OuterJoins {
 }
 
 impl Walker<'_> {
-    /// Runs `walk` for a subquery that is not merged into its parent, and so cannot reduce the joins
-    /// around it.
+    /// Runs `walk` for a subquery that is not merged into its parent, and so cannot reduce the
+    /// joins around it.
     pub(super) fn keeping_outer_joins<T>(&mut self, walk: impl FnOnce(&mut Self) -> T) -> T {
         let first = replace(&mut self.outer_joins.first_reducible, self.outer_joins.padded.len());
         let result = walk(self);
