@@ -112,10 +112,9 @@ const GO_BACK: &str = "After the switch, the source follows the target by logica
     Replication also checks neither foreign keys nor deferrable constraints, and runs no cascades, \
     so the source accepts the orphans and duplicates that the target has let through. Once the \
     source takes writes again, `go-back` reads the tables of all foreign keys and deferrable \
-    unique constraints. It fails if any is violated, and prints a statement that corrects or finds \
+    constraints. It fails if any is violated, and prints a statement that corrects or finds \
     the rows. The clean-up is refused until you have corrected them or dropped the constraint, \
-    since a dump of the source could not be restored. Deferrable exclusion constraints are not \
-    checked.";
+    since a dump of the source could not be restored.";
 
 const CONFLICTS: &str = "The source still has the constraints that the repairs have widened or \
     left out, so it may refuse a row that the target has accepted, such as a duplicate. The \

@@ -1,6 +1,6 @@
 -- Finds the rows that violate the source's constraints after it has followed the target.
 --
--- Replication checks neither foreign keys nor deferrable unique constraints, and runs no cascades.
+-- Replication checks neither foreign keys nor deferrable constraints, and runs no cascades.
 -- If the design has dropped or widened such a constraint, the source thus receives violations
 -- without noticing them, and its dump can no longer be restored. A lost server can break any
 -- foreign key, so all of them are checked. The check runs on the source, and holds back no write.
@@ -69,6 +69,33 @@ BEGIN
         'change or delete rows until this query finds none: %s', k.conname, total, query) END;
 END $$;
 
+-- Describes the pairs of rows that an exclusion constraint forbids; NULL if there are none. Its
+-- keys may be expressions, so a subquery names them key_1, key_2 and so on.
+CREATE FUNCTION shardlab.overlaps(k pg_constraint) RETURNS text LANGUAGE plpgsql AS $$
+DECLARE
+    keys text;
+    conflict text;
+    keyed_rows text;
+    query text;
+    total bigint;
+BEGIN
+    SELECT string_agg(format('%s AS key_%s', pg_get_indexdef(k.conindid, n::int, false), n), ', '),
+        string_agg(format('a.key_%1$s OPERATOR(%2$s.%3$s) b.key_%1$s',
+            n, oprnamespace::regnamespace, oprname), ' AND ')
+    INTO keys, conflict
+    FROM unnest(k.conexclop) WITH ORDINALITY AS operators (operator_oid, n)
+    JOIN pg_operator ON pg_operator.oid = operator_oid;
+    SELECT format('SELECT tableoid, ctid, %s FROM %s%s',
+        keys, k.conrelid::regclass, ' WHERE ' || pg_get_expr(indpred, indrelid))
+    INTO keyed_rows FROM pg_index WHERE indexrelid = k.conindid;
+    query := format('SELECT a, b FROM (%1$s) a JOIN (%1$s) b '
+        'ON (a.tableoid, a.ctid) < (b.tableoid, b.ctid) AND %2$s', keyed_rows, conflict);
+    EXECUTE format('SELECT count(*) FROM (%s) pairs', query) INTO total;
+    RETURN CASE WHEN total > 0 THEN format('exclusion constraint %I is violated by %s of the pairs '
+        'of rows; change or delete rows until this query finds no pair: %s', k.conname, total, query)
+    END;
+END $$;
+
 -- Prints each violation, and fails if the source takes writes. A source that has been retired only
 -- causes warnings, since nothing can be corrected behind its fence.
 CREATE PROCEDURE shardlab.check_integrity() LANGUAGE plpgsql AS $$
@@ -81,10 +108,11 @@ BEGIN
     END IF;
     RAISE INFO 'Checking the constraints of the source that replication does not check';
     FOR violation IN
-        SELECT CASE contype WHEN 'f' THEN shardlab.orphans(k) ELSE shardlab.duplicates(k) END
+        SELECT CASE contype WHEN 'f' THEN shardlab.orphans(k) WHEN 'x' THEN shardlab.overlaps(k)
+            ELSE shardlab.duplicates(k) END
         FROM pg_constraint k JOIN shardlab.moved_relations ON relation = conrelid
         WHERE conparentid = 0 AND convalidated
-            AND (contype = 'f' OR contype = 'u' AND condeferrable)
+            AND (contype = 'f' OR contype IN ('u', 'x') AND condeferrable)
         ORDER BY table_name, conname
     LOOP
         CONTINUE WHEN violation IS NULL;
