@@ -1,16 +1,16 @@
-// Downloads and starts the wasm module, showing progress. Also provides the error and crash screens, which must work
-// without the module and preserve the user's scenario.
+// Downloads and starts the wasm module, showing progress, and later fetches the module's separately loaded parts. Also
+// provides the error and crash screens, which must work without the module and preserve the user's scenario.
 
 /** Written by Trunk (`href`, `data-module`) and its post-build hook (the other attributes). */
 const engine = document.querySelector("link[rel=engine]");
 const bindingsUrl = new URL(engine.dataset.module, document.baseURI);
-/** Release builds have the labs in a second wasm file, which the application mounts without. */
-const mainFile = { url: engine.href, size: Number(engine.dataset.bytes), offset: 0 };
-const labsFile = engine.dataset.labs && { url: engine.dataset.labs, size: Number(engine.dataset.labsBytes), offset: mainFile.size };
+const linkPreview = document.querySelector(".shell-preview");
 const statusLine = document.getElementById("shell-message");
 const progressBar = document.getElementById("shell-progress");
 
 const STALL_TIMEOUT_MS = 6000;
+/** The download of a part fails after this long without data, so that the user can retry it. */
+const PART_TIMEOUT_MS = 30000;
 const CACHE_TIMEOUT_MS = 3000;
 
 function element(tag, properties, ...children) {
@@ -80,7 +80,7 @@ async function offerRetry() {
   retryOffered = true;
   const retry = async () => {
     // Replace damaged copies in the HTTP cache, which a plain reload would reuse.
-    const urls = [bindingsUrl, mainFile.url, labsFile?.url].filter(Boolean);
+    const urls = [bindingsUrl, engine.href];
     await Promise.allSettled(urls.map((url) => fetch(url, { cache: "reload" })));
     location.reload();
   };
@@ -88,9 +88,13 @@ async function offerRetry() {
   statusLine.after(reloadButton("Retry", retry), text && scenarioField(text));
 }
 
-async function fetchWasm({ url, size, offset }, onProgress) {
-  const response = await fetch(url);
-  if (!response.ok) throw new Error(`${response.url.split("/").pop()}: ${response.status} ${response.statusText}`);
+/** Fetches a wasm file of a known size, and reports the length of each chunk that arrives. */
+async function fetchWasm(url, size, onChunk, options) {
+  const response = await fetch(url, options);
+  if (!response.ok) {
+    const message = `${response.url.split("/").pop()}: ${response.status} ${response.statusText}`;
+    throw Object.assign(new Error(message), { status: response.status });
+  }
   // Content-Length is the compressed size, while the stream yields decompressed bytes.
   const bytes = new Uint8Array(size);
   let received = 0;
@@ -98,20 +102,24 @@ async function fetchWasm({ url, size, offset }, onProgress) {
     if (received + chunk.length > bytes.length) throw new WebAssembly.LinkError("module is too long");
     bytes.set(chunk, received);
     received += chunk.length;
-    onProgress((offset + received) / (mainFile.size + (labsFile?.size ?? 0)));
+    onChunk(chunk.length);
   }
   if (received < bytes.length) throw new WebAssembly.CompileError("module is truncated");
   return bytes;
 }
 
-/** Fetches the JavaScript bindings and a wasm file in parallel, reporting progress and stalls. */
-async function download(file) {
+/** Fetches the JavaScript bindings and the main wasm file in parallel, reporting progress and stalls. */
+async function downloadMainModule() {
+  const size = Number(engine.dataset.bytes);
+  let received = 0;
   let lastProgress = performance.now();
   let settled = false;
-  const onProgress = (fraction) => {
+  const onChunk = (length) => {
     // If the bindings failed to load, the error message must stay.
     if (settled) return;
     lastProgress = performance.now();
+    received += length;
+    const fraction = received / size;
     progressBar.style.transform = `scaleX(${fraction})`;
     statusLine.textContent = fraction < 1 ? `Loading, ${Math.floor(fraction * 100)} %` : "Starting";
   };
@@ -122,31 +130,115 @@ async function download(file) {
     offerRetry();
   }, 1000);
   try {
-    return await Promise.all([import(bindingsUrl), fetchWasm(file, onProgress)]);
+    return await Promise.all([import(bindingsUrl), fetchWasm(engine.href, size, onChunk)]);
   } finally {
     settled = true;
     clearInterval(watchdog);
   }
 }
 
+/** The files of parts that are being fetched. A part has several, and they share one progress bar and one timeout. */
+let batch = null;
+const requestedFiles = new Set();
+
+function startBatch() {
+  const controller = new AbortController();
+  const giveUp = () => controller.abort(new Error(`no data received for ${PART_TIMEOUT_MS / 1000} s`));
+  let timer = setTimeout(giveUp, PART_TIMEOUT_MS);
+  globalThis.shardlabDownloadFailure = undefined;
+  const started = {
+    pendingFiles: 0,
+    expectedBytes: 0,
+    receivedBytes: 0,
+    signal: controller.signal,
+    onChunk(length) {
+      clearTimeout(timer);
+      timer = setTimeout(giveUp, PART_TIMEOUT_MS);
+      started.receivedBytes += length;
+      dispatchEvent(new CustomEvent("shardlab-download-progress", { detail: started.receivedBytes / started.expectedBytes }));
+    },
+  };
+  return started;
+}
+
+function explainPartFailure(error) {
+  if (error.status === 404) return "The site may have been updated since this page was opened. If Retry does not help, reload the page.";
+  if (error instanceof WebAssembly.CompileError || error instanceof WebAssembly.LinkError) return "The downloaded file is incomplete or damaged.";
+  return `The download failed: ${error.message.replace(/\.$/, "")}.`;
+}
+
+/** Fetches one file for the splitter's loader; see xtask/src/bin/wasm_split.rs. web/ui/src/shell.rs reads the results. */
+globalThis.shardlabFetchPart = async (url, size) => {
+  const current = (batch ??= startBatch());
+  current.pendingFiles += 1;
+  current.expectedBytes += size;
+  // A second request is a retry, which must not get the same damaged copy from a cache.
+  const cache = requestedFiles.has(url.href) ? "reload" : "default";
+  requestedFiles.add(url.href);
+  try {
+    return await fetchWasm(url, size, current.onChunk, { cache, signal: current.signal });
+  } catch (error) {
+    globalThis.shardlabDownloadFailure = explainPartFailure(current.signal.reason ?? error);
+    throw error;
+  } finally {
+    current.pendingFiles -= 1;
+    if (current.pendingFiles === 0) batch = null;
+  }
+};
+
+/** Shows the recorded picture of the gallery example in the address bar, and hides the preview for any other page. */
+async function showLinkPreview() {
+  const name = location.hash.match(/^#gallery=([\w-]+)(&|$)/)?.[1] ?? "";
+  if (linkPreview.dataset.name === name) return;
+  linkPreview.dataset.name = name;
+  linkPreview.hidden = true;
+  if (!name) return;
+  // The page loads just as well without a preview.
+  const preview = await fetch(`${engine.dataset.linkPreviews}${name}.json`).then((response) => response.json()).catch(() => null);
+  if (!preview || linkPreview.dataset.name !== name) return;
+  linkPreview.querySelector("strong").textContent = preview.title;
+  // The markup is part of the build. The Content-Security-Policy blocks `style` attributes, but not the object model.
+  linkPreview.querySelector(".card-stage").innerHTML = preview.picture;
+  for (const styled of linkPreview.querySelectorAll("[data-style]")) styled.style.cssText = styled.dataset.style;
+  linkPreview.hidden = false;
+}
+globalThis.shardlabShowLinkPreview = showLinkPreview;
+
+/**
+ * Has the service worker keep each file that this page has used, so that the same page opens offline. A visit to the
+ * start page saves the whole site, but a link does not, because its visitor may never want more than that one run.
+ */
+async function saveForOffline() {
+  const { serviceWorker } = navigator;
+  await serviceWorker.register("./offline.js");
+  const usedFiles = () => performance.getEntriesByType("resource").map((entry) => entry.name);
+  const save = () => {
+    // Leave the connection to a part that the user is waiting for.
+    if (batch) return void setTimeout(save, 500);
+    const wantsAll = !location.hash && !document.documentElement.dataset.embed && !navigator.connection?.saveData;
+    serviceWorker.controller?.postMessage({ files: usedFiles(), wantsAll });
+  };
+  serviceWorker.onmessage = ({ data: saved }) => (document.documentElement.dataset.offline = saved);
+  serviceWorker.oncontrollerchange = save;
+  addEventListener("hashchange", save);
+  setTimeout(save, 500);
+}
+
 async function start() {
   if (!globalThis.WebAssembly) throw new Error("no WebAssembly");
-  const [bindings, bytes] = await download(mainFile);
+  showLinkPreview();
+  addEventListener("hashchange", showLinkPreview);
+  const [bindings, bytes] = await downloadMainModule();
   // Runs `main`, which mounts the application. Compilation is not streamed because Firefox sometimes misses the end of
   // a stream written by a script.
   await bindings.default({ module_or_path: bytes });
-  // The splitter's loader takes the bytes from here; see xtask/src/bin/wasm_split.rs.
-  if (labsFile) [, globalThis.shardlabLabsBytes] = await download(labsFile);
-  await bindings.load_labs();
-  delete globalThis.shardlabLabsBytes;
-  // `shardlab` has the API of the JavaScript package.
-  const { run, parse, sweep, version, loadQuickJs } = bindings;
-  Object.assign(globalThis, { wasmBindings: bindings, shardlab: { run, parse, sweep, version, loadQuickJs } });
-  try {
-    await navigator.serviceWorker.register("./offline.js");
-  } catch {
-    // Offline mode is optional: insecure origins and some private windows have no service workers.
-  }
+  // From now on the application asks for a preview, and only if it has to wait for a lab.
+  removeEventListener("hashchange", showLinkPreview);
+  // `shardlab` has the API of the JavaScript package, and `loadLabs`.
+  const { run, parse, sweep, version, loadLabs, loadQuickJs } = bindings;
+  Object.assign(globalThis, { wasmBindings: bindings, shardlab: { run, parse, sweep, version, loadLabs, loadQuickJs } });
+  // Offline mode is optional: insecure origins and some private windows have no service workers.
+  saveForOffline().catch(() => {});
 }
 
 /** The current scenario, held outside wasm memory so that it survives a panic. */

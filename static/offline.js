@@ -1,16 +1,37 @@
-// Service worker for offline use. Trunk's post-build hook prepends the constants BUILD and FILES.
+// Service worker for offline use. Trunk's post-build hook prepends three constants: BUILD identifies the build, FILES lists
+// all of its files, and STARTUP_FILES lists those without which no page starts.
+//
+// Most of FILES are parts that load on demand. The worker keeps a part once a page has used it, and fetches the others
+// only if a page asks for the whole site (see `saveForOffline` in load.mjs).
 
 const CACHE_NAME = `shardlab-page-${BUILD}`;
+/** An empty entry which records that the visitor has asked for the whole site. The next build then saves all of it too. */
+const WANTS_ALL = "./wants-all";
 
 /** Time to wait for the network before serving the cached page. */
 const NETWORK_TIMEOUT_MS = 4000;
 
+const absolute = (file) => new URL(file, location).href;
+const OWN_URLS = new Set(FILES.map(absolute));
+
+/** Adds the files that the cache lacks. Their names contain a content hash, so any cached copy is valid. */
+const addMissing = async (cache, files) => {
+  const cached = new Set((await cache.keys()).map((request) => request.url));
+  const missing = new Set(files.map(absolute).filter((url) => OWN_URLS.has(url) && !cached.has(url)));
+  await Promise.all([...missing].map((url) => cache.add(new Request(url, { priority: "low" }))));
+};
+
+const saveAll = async (cache) => {
+  await cache.put(WANTS_ALL, new Response());
+  await addMissing(cache, FILES);
+};
+
 const precache = async () => {
   const cache = await caches.open(CACHE_NAME);
-  // Asset names contain a content hash, so any cached copy is valid. The page's URL is fixed, so revalidate it.
+  // The page's URL is fixed, so revalidate it.
   const page = await fetch("./", { cache: "no-cache" });
   if (!(await page.clone().text()).includes(BUILD)) throw new Error("the server has a different build; a deployment may be in progress");
-  await cache.addAll(FILES);
+  await ((await caches.match(WANTS_ALL)) ? saveAll(cache) : addMissing(cache, STARTUP_FILES));
   await cache.put("./", page);
 };
 
@@ -29,6 +50,22 @@ onactivate = (event) => {
   event.waitUntil(deleteOldCaches());
 };
 
+/** Requests to save files run one after another, so that two of them never fetch the same file. */
+let saving = Promise.resolve();
+
+// A page names the files that it fetched before this worker controlled it, and learns when they have been saved.
+onmessage = (event) => {
+  const { files, wantsAll } = event.data;
+  const save = async () => {
+    const cache = await caches.open(CACHE_NAME);
+    await (wantsAll ? saveAll(cache) : addMissing(cache, files));
+    event.source.postMessage(wantsAll ? "all" : "used");
+  };
+  // After a failure, the page's next message tries again.
+  saving = saving.then(save).catch(() => {});
+  event.waitUntil(saving);
+};
+
 /** Prefers the network, so that a new build takes effect on the next visit. */
 const networkFirst = async (request) => {
   const cached = await (await caches.open(CACHE_NAME)).match("./");
@@ -36,6 +73,19 @@ const networkFirst = async (request) => {
   if (!cached) return fetched;
   const timeout = new Promise((resolve) => setTimeout(resolve, NETWORK_TIMEOUT_MS, cached));
   return Promise.race([fetched.catch(() => cached), timeout]);
+};
+
+/** Prefers the cache, unless the page is retrying a download, and keeps what it fetches. */
+const cacheFirst = async (event) => {
+  const { request } = event;
+  const cached = await caches.match(request);
+  if (cached && request.cache !== "reload") return cached;
+  const response = await fetch(request).catch((error) => cached ?? Promise.reject(error));
+  if (response.ok && OWN_URLS.has(request.url)) {
+    const copy = response.clone();
+    event.waitUntil(caches.open(CACHE_NAME).then((cache) => cache.put(request.url, copy)));
+  }
+  return response;
 };
 
 onfetch = (event) => {
@@ -47,5 +97,5 @@ onfetch = (event) => {
     if (pathname === scopePath || pathname === `${scopePath}index.html`) event.respondWith(networkFirst(request));
     return;
   }
-  event.respondWith(caches.match(request).then((cached) => cached ?? fetch(request)));
+  event.respondWith(cacheFirst(event));
 };

@@ -5,7 +5,6 @@ const fail = (error) => postMessage({ Err: String(error) });
 async function load({ module, wasm }) {
   const bindings = await import(module);
   await bindings.default({ module_or_path: wasm });
-  await bindings.load_labs();
   return bindings;
 }
 

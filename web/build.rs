@@ -10,7 +10,7 @@ fn main() -> std::io::Result<()> {
     if !std::env::var("CARGO_CFG_TARGET_ARCH").is_ok_and(|arch| arch == "wasm32") {
         return Ok(());
     }
-    // The tool that splits the wasm module into an initial and a lazily loaded file needs the
+    // The tool that splits the wasm module into separately loaded files needs the
     // relocations to follow references between functions and data.
     if cfg!(feature = "split") {
         println!("cargo::rustc-link-arg-bins=--emit-relocs");

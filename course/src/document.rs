@@ -289,6 +289,17 @@ impl Section {
             _ => None,
         })
     }
+
+    /// The scenarios that the section can run, from which the page learns which labs to load.
+    #[must_use]
+    pub fn scenarios(&self) -> Vec<String> {
+        let mut scenarios = Vec::from_iter(self.scenario.clone());
+        if let Some(switch) = self.switch() {
+            scenarios.extend([false, true].map(|is_on| switch.scenario(is_on)));
+        }
+        scenarios.extend(self.task().into_iter().flat_map(Task::sample_scenarios));
+        scenarios
+    }
 }
 
 /// Converts a heading to the form that links use: "One copy" becomes `one-copy`.

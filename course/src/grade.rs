@@ -106,6 +106,12 @@ impl Task {
 }
 
 impl Trial {
+    /// The scenario that grading runs, unless the task only asks for estimates.
+    #[must_use]
+    pub fn scenario(&self) -> Option<&str> {
+        self.scenario.as_deref()
+    }
+
     #[must_use]
     pub fn grade(&self, labs: Registry) -> SeedResult {
         self.try_grade(labs).unwrap_or_else(|reason| SeedResult::refused(self.seed, reason))

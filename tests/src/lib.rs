@@ -1,5 +1,6 @@
 //! Support for cross-lab test suites, end-to-end tests, screenshots and benchmarks.
 
+pub mod animation;
 pub mod bench;
 pub mod check;
 pub mod compatibility;

@@ -18,7 +18,7 @@ fn gallery_scenario(name: &str) -> Option<String> {
 }
 
 /// By ID, such as `lessons/mvcc`.
-fn documents() -> BTreeMap<String, Document> {
+pub(crate) fn documents() -> BTreeMap<String, Document> {
     let root = paths::root().join("static/course");
     let parse = |path: std::path::PathBuf| {
         let id = path.strip_prefix(&root).unwrap().with_extension("").display().to_string();

@@ -5,6 +5,7 @@
 mod conformance;
 mod course;
 mod cross_lab;
+mod deferred_labs;
 mod docs;
 mod evidence;
 mod excerpts;

@@ -4,7 +4,8 @@ use shardlab::session::{Session, Time, benchmark};
 use shardlab_ui::player::memory;
 use wasm_bindgen::prelude::*;
 
-use crate::labs::{engines, loaded};
+use crate::labs::engines;
+use crate::parts::load_from;
 
 /// Runs a ping workload on the bare simulation kernel. Returns the number of events.
 #[wasm_bindgen]
@@ -22,13 +23,11 @@ pub fn bench_session(text: &str, events: u32) -> f64 {
 
 /// Runs four queries over a table of a million orders. Returns each best time in milliseconds.
 #[wasm_bindgen]
-#[must_use]
-pub fn bench_sql(rounds: u32) -> Vec<f64> {
-    // Calls `time_sql` below by function pointer, to keep it in the lazily loaded wasm file.
-    (loaded().time_sql)(rounds)
+pub async fn bench_sql(rounds: u32) -> Result<Vec<f64>, String> {
+    Ok(load_from!(sqll, fn(u32) -> Vec<f64>, time_sql).await?(rounds))
 }
 
-pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
+fn time_sql(rounds: u32) -> Vec<f64> {
     const SHARDS: usize = 1;
     const QUERY_COUNT: usize = 4;
     let now = wall_clock();
@@ -80,14 +79,14 @@ pub fn heap_bytes() -> usize {
 
 /// Discards the page's run, and returns the bytes that its SQL tables held, or zero without a run.
 #[wasm_bindgen]
-#[must_use]
-pub fn take_table_bytes() -> usize {
-    memory::take_measured_session().map_or(0, loaded().table_bytes)
+pub async fn take_table_bytes() -> Result<usize, String> {
+    let measure = load_from!(sqll, fn(Session) -> usize, table_bytes).await?;
+    Ok(memory::take_measured_session().map_or(0, measure))
 }
 
 /// Frees everything but the tables, and then asks the allocator how much freeing those returns.
 /// Unlike a sum of sizes, this counts a row only once if several replicas share it.
-pub(crate) fn table_bytes(session: Session) -> usize {
+fn table_bytes(session: Session) -> usize {
     use shardlab::labs::sql::{Process, inspect};
 
     #[expect(

@@ -1,10 +1,12 @@
 //! The JavaScript API of the page, available as `shardlab` in the browser console.
 //!
-//! `engines()` is the registry of the labs (simulated systems) that the page has loaded.
+//! These functions see only the labs (simulated systems) that the page has loaded so far.
+//! `await shardlab.loadLabs()` loads the others.
 
 use wasm_bindgen::prelude::*;
 
-use crate::labs::{engines, loaded};
+use crate::labs::engines;
+use crate::parts::{Pending, load_from};
 
 /// Runs a scenario to its end and returns a report.
 #[wasm_bindgen]
@@ -27,7 +29,9 @@ pub fn sweep(text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
 /// Loads QuickJS, which scenarios with programs need. Without an argument, this is the page's copy.
 #[wasm_bindgen(js_name = loadQuickJs)]
 pub async fn load_quickjs(source: JsValue) -> Result<(), JsValue> {
-    (loaded().load_quickjs)(source).await
+    type Load = fn(JsValue) -> Pending<Result<(), JsValue>>;
+    let load = load_from!(prog, Load, |source| Box::pin(shardlab_js_api::load_quickjs(source)));
+    load.await?(source).await
 }
 
 /// The engine version.

@@ -1,85 +1,125 @@
-//! The lab registry, loaded after the application has mounted.
+//! The labs and pages that the application downloads on demand.
 //!
-//! A lab is the simulation and the views of one kind of system. The build's wasm splitter moves all
-//! code that is reachable only from `entry_points` into a second wasm file. Naming `shardlab::LABS`
-//! or a lab anywhere else pulls it back into the first download.
+//! A lab is the simulation and the views of one kind of system. The first download has only each
+//! lab's keywords, from which the page tells which labs a scenario needs. Do not name
+//! `shardlab::LABS` in this crate: that registry refers to all simulations, and would pull them into
+//! the same file (see [`crate::parts`]).
 
-use std::pin::Pin;
-use std::sync::LazyLock;
-
-use leptos::prelude::*;
-use shardlab::lab::Registry;
-use shardlab::session::Session;
+use leptos::prelude::{AnyView, ReadSignal};
+use shardlab::lab::{Registration, Registry};
 use shardlab_app::app::LazyPage;
-use shardlab_ui::lab::Labs;
-use shardlab_worker::Request;
+use shardlab_ui::lab::{LabEntry, LabUi, Labs};
+use shardlab_ui::url::UrlState;
 use wasm_bindgen::prelude::*;
 
-/// All labs. Their drawing layers and panels appear in the order of `views`.
+use crate::parts::{Part, part};
+
+/// The downloaded half of a lab.
+struct LoadedLab {
+    simulation: &'static Registration,
+    views: &'static LabUi,
+}
+
+/// Defines a [`LabEntry`] for the engine's module `shardlab::labs::$engine` and the crate of its
+/// views. Labs with the same `$part` are downloaded together.
+macro_rules! lab {
+    ($entry:ident, $name:literal, engine: $engine:ident, views: $views:ident, part: $part:ident) => {
+        static $entry: LabEntry = {
+            static CODE: Part<LoadedLab> = part!(
+                CODE: LoadedLab,
+                $part,
+                $name,
+                LoadedLab { simulation: &shardlab::labs::$engine::LAB, views: &$views::UI }
+            );
+            LabEntry {
+                registration: Registration::deferred::<shardlab::labs::$engine::Process>(|| {
+                    Some(CODE.contents.get()?.simulation)
+                }),
+                download: CODE.download,
+                views: || Some(CODE.contents.get()?.views),
+                starter_declaration: $views::STARTER_DECLARATION,
+            }
+        };
+    };
+}
+
+lab!(PLACEMENT, "the placement lab", engine: placement, views: shardlab_ui_placement, part: plac);
+lab!(RING, "the hash ring lab", engine: ring, views: shardlab_ui_ring, part: ring);
+lab!(QUORUM, "the quorum lab", engine: quorum, views: shardlab_ui_quorum, part: quor);
+lab!(RAFT, "the Raft lab", engine: raft, views: shardlab_ui_raft, part: raft);
+lab!(IDS, "the ID generator lab", engine: ids, views: shardlab_ui_ids, part: idss);
+lab!(TRANSACTIONS, "the isolation lab", engine: transactions, views: shardlab_ui_transactions, part: tran);
+lab!(STORAGE, "the storage engine lab", engine: storage, views: shardlab_ui_storage, part: stor);
+lab!(SQL, "the SQL engine", engine: sql, views: shardlab_ui_sql, part: sqll);
+lab!(SHARDS, "the sharded store lab", engine: shards, views: shardlab_ui_shards, part: shar);
+lab!(COMMIT, "the atomic commit lab", engine: commit, views: shardlab_ui_commit, part: comm);
+lab!(PROGRAM, "the program lab", engine: program, views: shardlab_ui_program, part: prog);
+
+/// All labs. Their drawing layers and panels appear in the order of `entries`.
 pub static LABS: Labs = Labs {
-    simulation_registry: shardlab::LABS,
-    views: &[
-        &shardlab_ui_placement::UI,
-        &shardlab_ui_ring::UI,
-        &shardlab_ui_quorum::UI,
-        &shardlab_ui_raft::UI,
-        &shardlab_ui_ids::UI,
-        &shardlab_ui_transactions::UI,
-        &shardlab_ui_storage::UI,
-        &shardlab_ui_sql::UI,
-        &shardlab_ui_shards::UI,
-        &shardlab_ui_commit::UI,
-        &shardlab_ui_program::UI,
+    // The order decides who parses a shared keyword, so it must be that of `shardlab::LABS`.
+    simulation_registry: Registry::new(&[
+        &RING.registration,
+        &PLACEMENT.registration,
+        &RAFT.registration,
+        &IDS.registration,
+        &QUORUM.registration,
+        &TRANSACTIONS.registration,
+        &STORAGE.registration,
+        &SHARDS.registration,
+        &COMMIT.registration,
+        &SQL.registration,
+        &PROGRAM.registration,
+    ]),
+    entries: &[
+        &PLACEMENT,
+        &RING,
+        &QUORUM,
+        &RAFT,
+        &IDS,
+        &TRANSACTIONS,
+        &STORAGE,
+        &SQL,
+        &SHARDS,
+        &COMMIT,
+        &PROGRAM,
     ],
 };
 
-type Pending<T> = Pin<Box<dyn Future<Output = T>>>;
+type PageView = fn(ReadSignal<UrlState>) -> AnyView;
 
-/// Everything in the second wasm file that the first one uses. Calling through these pointers hides
-/// the calls from the splitter.
-#[derive(Clone, Copy)]
-pub(crate) struct EntryPoints {
-    pub(crate) labs: &'static Labs,
-    pub(crate) learn_page: LazyPage,
-    pub(crate) advisor_page: LazyPage,
-    /// Runs a background job inside a web worker. Takes the URL of QuickJS, if the page has one.
-    pub(crate) run_job: fn(Request, Option<String>) -> Pending<()>,
-    pub(crate) load_quickjs: fn(JsValue) -> Pending<Result<(), JsValue>>,
-    /// Runs the SQL benchmark for this many rounds and returns its timings.
-    pub(crate) time_sql: fn(u32) -> Vec<f64>,
-    /// Measures the memory of the SQL tables in a session.
-    pub(crate) table_bytes: fn(Session) -> usize,
+/// Defines a [`LazyPage`] for the function `$view`.
+macro_rules! page {
+    ($page:ident, $name:literal, view: $view:path, part: $part:ident) => {
+        pub(crate) static $page: LazyPage = {
+    static VIEW: Part<PageView> = part!(VIEW: PageView, $part, $name, $view);
+            LazyPage {
+                download: VIEW.download,
+                view: |url_state| Some(VIEW.contents.get()?(url_state)),
+            }
+        };
+    };
 }
 
-/// `None` until `load_labs` completes. This is a signal so that a waiting page appears by itself.
-pub(crate) static LOADED: LazyLock<ArcRwSignal<Option<EntryPoints>>> =
-    LazyLock::new(ArcRwSignal::default);
+page!(LEARN_PAGE, "the course", view: shardlab_learn::page, part: cour);
+page!(ADVISOR_PAGE, "the advisor", view: shardlab_advisor_page::page, part: advp);
 
-#[cfg_attr(feature = "split", lazy)]
-async fn entry_points() -> EntryPoints {
-    shardlab_web_quickjs::install();
-    EntryPoints {
-        labs: &LABS,
-        learn_page: shardlab_learn::page,
-        advisor_page: shardlab_advisor_page::page,
-        run_job: |request, quickjs_url| Box::pin(crate::worker::run_job(request, quickjs_url)),
-        load_quickjs: |source| Box::pin(shardlab_js_api::load_quickjs(source)),
-        time_sql: crate::bench::time_sql,
-        table_bytes: crate::bench::table_bytes,
+/// Loads all labs. JavaScript must await this before it runs a scenario that the page has not opened.
+///
+/// # Errors
+/// If a download fails.
+#[wasm_bindgen(js_name = loadLabs)]
+pub async fn load_labs() -> Result<(), JsError> {
+    for lab in LABS.entries {
+        lab.download.run().await.map_err(|reason| JsError::new(&reason))?;
     }
-}
-
-/// Loads the labs. JavaScript must await this before it calls any other export.
-#[wasm_bindgen]
-pub async fn load_labs() {
-    LOADED.set(Some(entry_points().await));
-}
-
-pub(crate) fn loaded() -> EntryPoints {
-    LOADED.get_untracked().expect("`load_labs` has completed")
+    // A scenario with a program then says that it lacks QuickJS, and how to load that.
+    crate::parts::load_from!(prog, (), shardlab_web_quickjs::install())
+        .await
+        .map_err(|reason| JsError::new(&reason))
 }
 
 /// The simulations of all labs, without their views.
 pub(crate) fn engines() -> Registry {
-    loaded().labs.simulation_registry
+    LABS.simulation_registry
 }

@@ -1,12 +1,13 @@
 //! The Shardlab page: the application with all labs registered.
 //!
-//! This is the only crate of the page that names the labs, which it does in `labs`. The same wasm
-//! module also runs inside web workers, whose jobs are in `worker`. `console`, `bench` and
+//! This is the only crate of the page that names the labs, which it does in `labs`, and
+//! `parts` explains how they are downloaded separately. The same wasm module also runs inside web workers, whose jobs are in `worker`. `console`, `bench` and
 //! `preview` export functions to JavaScript. `web/README.md` has a map of the other crates.
 
 pub mod bench;
 pub mod console;
 pub mod labs;
+mod parts;
 pub mod preview;
 pub mod worker;
 
@@ -31,17 +32,14 @@ pub fn start() {
     }
 }
 
-/// The application. If the URL opens a lab, the page shows the loader's status line until
-/// [`labs::load_labs`] completes.
+/// The application with all labs and pages.
 #[component]
 pub fn Page() -> impl IntoView {
-    let all_labs = Signal::derive(|| Some(labs::LOADED.get()?.labs));
-    let learn_page = Signal::derive(|| Some(labs::LOADED.get()?.learn_page));
-    let advisor_page = Signal::derive(|| Some(labs::LOADED.get()?.advisor_page));
-    // `static/load.mjs` keeps writing progress and errors to this element.
-    let loader_status = adopt(".shell-load");
+    // `static/load.mjs` keeps writing to the preview's element.
+    let link_preview = adopt(".shell-preview");
     let hero_still = adopt(".hero-still");
-    view! { <App all_labs learn_page advisor_page loader_status hero_still /> }
+    let (learn_page, advisor_page) = (labs::LEARN_PAGE, labs::ADVISOR_PAGE);
+    view! { <App labs=&LABS learn_page advisor_page link_preview hero_still /> }
 }
 
 /// A view that shows an element of the static start page, which thereby outlives that page.

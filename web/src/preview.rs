@@ -6,8 +6,9 @@ use web_sys::HtmlElement;
 
 /// Runs a scenario and mounts its visualization in `parent`. With `is_card`, this is a gallery
 /// thumbnail at a representative time; otherwise it is the start page's still.
+/// The labs must have been loaded.
 #[wasm_bindgen(js_name = mountPreview)]
 #[must_use]
 pub fn mount_preview(parent: HtmlElement, scenario: &str, is_card: bool) -> Capture {
-    Capture::mount(crate::labs::loaded().labs, parent, scenario, is_card)
+    Capture::mount(&crate::LABS, parent, scenario, is_card)
 }

@@ -50,6 +50,12 @@ enum Task {
         #[arg(long)]
         all: bool,
     },
+    /// Record the README's animation from the release page. Needs FFmpeg.
+    Animation {
+        /// Record the page in this directory instead of building it.
+        #[arg(long)]
+        dist: Option<PathBuf>,
+    },
     /// Install the tools for `serve`, `build` and `test` ahead of time.
     Setup {
         /// Also install the tools for `test --full`.
@@ -74,6 +80,7 @@ fn main() -> Result<()> {
         Task::Bench(options) => bench::run(&options),
         Task::Screenshots { args } => task::screenshots(&args),
         Task::Previews { all } => task::previews(all),
+        Task::Animation { dist } => task::animation(dist),
         Task::Setup { full } => task::setup(full),
         Task::Quickjs => task::build_quickjs(),
         Task::Corpora => xtask::corpora::download(),

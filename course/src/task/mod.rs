@@ -231,6 +231,20 @@ impl Task {
             .unwrap_or_default()
     }
 
+    /// The scenarios of the opening answer, of the solution, and of each option when it is chosen
+    /// alone. Together they name every kind of cluster that the task can show.
+    #[must_use]
+    pub fn sample_scenarios(&self) -> Vec<String> {
+        let mut answers = vec![Answer::new(), self.solution.clone()];
+        for control in &self.controls {
+            if let Input::Options(options) = &control.input {
+                let choose = |label| Answer::from([(control.name.clone(), label)]);
+                answers.extend(options.labels().into_iter().map(choose));
+            }
+        }
+        answers.iter().map(|answer| self.scenario(answer, Self::SHOWN_SEED)).collect()
+    }
+
     /// The scenario for an answer, with one expectation per goal, or an error for the learner.
     pub fn try_scenario(&self, answer: &Answer, seed: u64) -> Result<String, String> {
         let mut text = format!("{}\n", self.scenario.trim_end());

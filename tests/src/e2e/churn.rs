@@ -116,5 +116,5 @@ fn play_round(lab: &LabPage<'_, '_>) -> Result<(), String> {
     }
     lab.rewind()?;
     // Measuring the tables discards the run.
-    lab.ctx.window.run("wasmBindings.take_table_bytes()", &[]).map(drop)
+    lab.ctx.window.run_async("await wasmBindings.take_table_bytes()", &[]).map(drop)
 }

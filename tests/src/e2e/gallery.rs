@@ -119,7 +119,7 @@ pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String
 /// Every gallery scenario has the same trace hash in wasm as natively.
 pub(super) fn trace_hashes_match_native(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    ctx.window.run_async("await window.wasmBindings.loadQuickJs()", &[])?;
+    ctx.window.run_async("await shardlab.loadLabs(); await shardlab.loadQuickJs()", &[])?;
     let mut different = Vec::new();
     for TracedScenario { name, text, hash } in trace_hashes::gallery()? {
         let script = "return window.wasmBindings.run(arguments[0]).hash";

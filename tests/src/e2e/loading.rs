@@ -57,13 +57,11 @@ impl TestContext<'_> {
 }
 
 pub(super) fn shows_progress(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open_with_fault("stalled", "wasm", "")?;
-    // The first file stalls halfway, and the bar counts the labs file too, if there is one.
-    let expected = "(({ bytes, labsBytes = 0 }) => bytes / 2 / (+bytes + +labsBytes))\
-        (document.querySelector('link[rel=engine]').dataset)";
+    // The main module stalls halfway.
+    ctx.open_with_fault("stalled", "_bg.wasm", "")?;
     // `DOMMatrix.a` is the horizontal scale of the progress bar.
     let fraction = "new DOMMatrix(document.getElementById('shell-progress').style.transform).a";
-    ctx.window.wait_until(&format!("Math.abs({fraction} - {expected}) < 0.01"))?;
+    ctx.window.wait_until(&format!("Math.abs({fraction} - 0.5) < 0.01"))?;
     ctx.wait_for_status("No data received")?;
     ctx.window.find(".hero [data-live]").map(drop)
 }
@@ -137,7 +135,8 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
         ctx.notes.push("this engine has no service workers".to_owned());
         return Ok(());
     }
-    ctx.window.wait_until("navigator.serviceWorker.controller")?;
+    // A visit to the start page saves the whole site.
+    ctx.window.wait_until("document.documentElement.dataset.offline === 'all'")?;
     let host = |path: &str| ctx.host_url(path);
     let (go_offline, go_online, redeploy) = (host(GO_OFFLINE), host(GO_ONLINE), host(REDEPLOY));
     let fetch = "await fetch(arguments[0])";

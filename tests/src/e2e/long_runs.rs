@@ -173,10 +173,10 @@ pub(super) fn steady_heap_megabytes(ctx: &TestContext<'_>) -> Result<f64, String
 /// The memory of the current rows and their indexes on all replicas. Old row versions, logs,
 /// snapshots and the checkers' records do not count as tables. Measuring discards the page's run.
 fn table_megabytes(ctx: &TestContext<'_>) -> Result<f64, String> {
-    read_megabytes(ctx, "wasmBindings.take_table_bytes()")
+    read_megabytes(ctx, "await wasmBindings.take_table_bytes()")
 }
 
 fn read_megabytes(ctx: &TestContext<'_>, bytes_expression: &str) -> Result<f64, String> {
-    let bytes = ctx.window.run(&format!("return {bytes_expression}"), &[])?;
+    let bytes = ctx.window.run_async(&format!("return {bytes_expression}"), &[])?;
     bytes.as_f64().map(|bytes| bytes / 1e6).ok_or_else(|| format!("invalid size: {bytes}"))
 }

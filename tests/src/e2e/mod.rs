@@ -37,6 +37,7 @@ mod long_runs;
 mod mechanisms;
 mod overlap;
 pub mod package;
+mod parts;
 mod picture;
 mod placement;
 mod planner;
@@ -107,8 +108,13 @@ const MAIN_FLOWS: &[Flow] = flows![
     robustness::exposes_script_api,
     robustness::panic_preserves_scenario,
     loading::works_offline_and_updates,
+    parts::edit_brings_in_another_lab,
     loading::enforces_csp,
 ];
+
+/// A script that is true unless the page is waiting for a part of its code, such as a lab.
+pub const HAS_NO_PENDING_DOWNLOAD: &str =
+    "!document.querySelector('[data-role=download]:not(.failed)')";
 
 /// Flows that `cargo xtask test --full` adds.
 const OTHER_FLOWS: &[Flow] = flows![
@@ -118,8 +124,12 @@ const OTHER_FLOWS: &[Flow] = flows![
     strip::stale_read_opens_its_proof,
     strip::has_a_line_per_cluster_with_traffic,
     startup::reports_missing_wasm,
-    // The build is split into two WebAssembly modules. The second, the labs file, loads later.
-    startup::start_page_shows_without_the_labs_file,
+    // A release build is split into parts, such as one for each lab, that load on demand.
+    parts::start_page_shows_without_the_sql_engine,
+    parts::link_loads_only_its_lab,
+    parts::link_shows_its_preview_while_loading,
+    parts::failed_download_is_retried,
+    parts::link_opens_offline_afterwards,
     startup::links_work_while_loading,
     startup::remembers_a_click_while_loading,
     gallery::hero_recovers_from_repeated_kills,
@@ -347,8 +357,9 @@ impl<'a> TestContext<'a> {
         // A fragment change alone does not reload, so go through a blank page.
         self.go_blank()?;
         self.window.navigate(&format!("{}{url_suffix}", self.address))?;
-        // Trunk sets this global once the WebAssembly module has started.
+        // The loader sets this global once the WebAssembly module has started.
         self.window.wait_until("window.wasmBindings")?;
+        self.window.wait_until(HAS_NO_PENDING_DOWNLOAD)?;
         self.page_started = true;
         Ok(())
     }

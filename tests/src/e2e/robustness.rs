@@ -175,10 +175,11 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
 
 pub(super) fn exposes_script_api(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    let script = "const report = window.shardlab.run(arguments[0]);
+    let script = "await window.shardlab.loadLabs();
+        const report = window.shardlab.run(arguments[0]);
         return [report.ok, report.events > 100, window.shardlab.parse(arguments[0]).title,
                 window.shardlab.sweep(arguments[0], 1, 3).length, window.shardlab.version()];";
-    let output = ctx.window.run(script, &[RING_SCENARIO.into()])?;
+    let output = ctx.window.run_async(script, &[RING_SCENARIO.into()])?;
     // The sweep covers seeds 1 and 2 (the end is exclusive), so it has two reports.
     let expected = serde_json::json!([true, true, "Four nodes", 2, env!("CARGO_PKG_VERSION")]);
     ensure(output == expected, format!("window.shardlab answers {output}"))?;

@@ -2,7 +2,7 @@
 //!
 //! `index.html` shows a static copy of the start page (the *shell*) until the wasm app mounts.
 //! `open_with_fault` takes a download fault, the suffix of the files that it affects and a suffix
-//! for the page's URL. A *split* build keeps the labs in a second wasm file.
+//! for the page's URL.
 
 use std::time::Duration;
 
@@ -63,7 +63,7 @@ pub(super) fn static_page_matches_the_mounted_one(ctx: &mut TestContext<'_>) -> 
 }
 
 pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open_with_fault("stalled", "wasm", "")?;
+    ctx.open_with_fault("stalled", "_bg.wasm", "")?;
     // Follow the link to the advisor. The loader reports the stall, and once the app has
     // loaded, it must open the advisor.
     ctx.window.click("#shell .site-nav a[href='#advisor']")?;
@@ -72,7 +72,7 @@ pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), 
 }
 
 pub(super) fn remembers_a_click_while_loading(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open_with_fault("stalled", "wasm", "")?;
+    ctx.open_with_fault("stalled", "_bg.wasm", "")?;
     ctx.window.click("#shell [data-role=hero-crash]")?;
     ctx.wait_for_status("No data received")?;
     ctx.window.find(".hero [data-live] .picture-node.down").map(drop)
@@ -84,23 +84,4 @@ pub(super) fn reports_missing_wasm(ctx: &mut TestContext<'_>) -> Result<(), Stri
     let button = ctx.window.find(".shell-load button")?;
     let content = ctx.window.text(&button)?;
     ensure(content == "Retry", format!("unexpected retry button label: {content:?}"))
-}
-
-pub(super) fn start_page_shows_without_the_labs_file(
-    ctx: &mut TestContext<'_>,
-) -> Result<(), String> {
-    ctx.open_with_fault("missing", "_labs.wasm", "")?;
-    // Only a split build names a labs file in `data-labs`.
-    if ctx.window.run("return !document.querySelector('link[data-labs]')", &[])? == true {
-        ctx.notes.push("skipped: this build is not split".to_owned());
-        return Ok(());
-    }
-    // The gallery is listed and the still stays, but nothing can be simulated.
-    ctx.window.find(".card")?;
-    ctx.window.find(".hero-still .picture-node")?;
-    ctx.wait_for_status("could not be loaded")?;
-    ctx.window.click(".hero-questions a[href^='#gallery']")?;
-    ctx.wait_for_status("could not be loaded")?;
-    // The loader's status area offers a "Retry" button.
-    ctx.window.find(".shell-load button").map(drop)
 }

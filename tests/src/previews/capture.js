@@ -74,6 +74,7 @@ function cleanAttributes(element, stylesheet) {
 }
 
 async function capture(scenario, [width, height], card) {
+  await wasmBindings.loadLabs();
   await wasmBindings.loadQuickJs();
   const parent = document.body.appendChild(document.createElement("div"));
   parent.style.cssText = `position: fixed; top: 0; width: ${width}px; height: ${height}px; --transition-duration: 0ms`;

@@ -9,13 +9,13 @@
 
 use std::time::Duration;
 
-use leptos::context::Provider;
-use leptos::either::EitherOf7;
+use leptos::either::EitherOf6;
 use leptos::ev;
 use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use leptos_use_interval_fn::use_interval_fn;
 use shardlab_runtime::session::{LinkError, Session, decode_link};
+use shardlab_ui::download::Download;
 use shardlab_ui::lab::{Labs, use_labs};
 use shardlab_ui::player::playback::wall_clock_ms;
 use shardlab_ui::player::{Player, StageMode, speed};
@@ -23,13 +23,13 @@ use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
 use crate::pages::gallery::{self, Gallery, GalleryState};
-use crate::pages::hero::Startup;
+use crate::pages::hero::HeroStill;
 use crate::pages::lab::{self, Lab};
 use crate::pages::planner::Planner;
 use crate::pages::playground::Playground;
 use crate::pages::scenarios;
-use crate::pages::site_header::LEARN_ROUTE;
-use crate::panels::download::AfterDownloads;
+use crate::pages::site_header::{LEARN_ROUTE, SiteHeader};
+use crate::panels::download::after_downloads;
 use crate::panels::history::OpenHistoryImport;
 use crate::saved::Autosave;
 
@@ -46,7 +46,29 @@ const RELOAD_ABOVE_BYTES: u32 = 128 << 20;
 const FORMER_ADVISOR_ROUTE: &str = "choose-key";
 
 /// A page whose code is not part of the first download.
-pub type LazyPage = fn(ReadSignal<UrlState>) -> AnyView;
+#[derive(Clone, Copy)]
+pub struct LazyPage {
+    pub download: Download,
+    /// Returns `None` until the download has completed.
+    pub view: fn(ReadSignal<UrlState>) -> Option<AnyView>,
+}
+
+impl LazyPage {
+    fn open(self, url_state: ReadSignal<UrlState>) -> AnyView {
+        after_downloads(
+            move || self.download.if_missing(),
+            |status| loading_page(status, /* preview */ None),
+            move || (self.view)(url_state).into_any(),
+        )
+    }
+}
+
+/// What a route shows while its code arrives.
+fn loading_page(status: AnyView, preview: Option<AnyView>) -> AnyView {
+    let header = (!url::current().embed).then(|| view! { <SiteHeader /> });
+    view! { <div class="gallery-page">{header}<main class="shell-body">{status}{preview}</main></div> }
+        .into_any()
+}
 
 /// The page that a URL opens.
 #[derive(Clone, Copy, PartialEq)]
@@ -78,24 +100,16 @@ impl Route {
 /// The application.
 #[component]
 pub fn App(
-    /// All labs, once they have loaded.
-    all_labs: Signal<Option<&'static Labs>>,
-    /// The course, which loads with `all_labs`.
-    learn_page: Signal<Option<LazyPage>>,
-    /// The advisor, which loads with `all_labs`.
-    advisor_page: Signal<Option<LazyPage>>,
-    /// Reports on the download until `all_labs` has loaded.
-    loader_status: ViewFn,
+    labs: &'static Labs,
+    learn_page: LazyPage,
+    advisor_page: LazyPage,
+    /// The recorded picture of the gallery example that is being opened.
+    link_preview: ViewFn,
     /// The recorded first frame of the start page's run.
     hero_still: ViewFn,
 ) -> impl IntoView {
-    provide_context(Startup {
-        labs: all_labs,
-        still: hero_still,
-        loader_status: loader_status.clone(),
-    });
-    let loading =
-        ViewFn::from(move || view! { <main class="shell-body">{loader_status.run()}</main> });
+    provide_context(labs);
+    provide_context(HeroStill(hero_still));
     // Setting this flag makes the next operation history view start with its import form open.
     provide_context(OpenHistoryImport(RwSignal::new(false)));
     // Changes only when the user navigates: history calls do not fire `hashchange`.
@@ -113,32 +127,21 @@ pub fn App(
         set_url_state.set(next);
     });
     move || match route.get() {
-        Route::Start => EitherOf7::A(start_page(gallery_state, gallery_scroll.get_value())),
+        Route::Start => EitherOf6::A(start_page(gallery_state, gallery_scroll.get_value())),
         Route::Advisor => {
             enter_page("Advisor");
-            let page = advisor_page.get();
-            EitherOf7::B(page.map_or_else(|| loading.run(), |page| untrack(|| page(url_state))))
+            EitherOf6::B(advisor_page.open(url_state))
         }
         Route::Planner => {
             enter_page("Capacity planner");
-            EitherOf7::C(view! { <Planner /> })
+            EitherOf6::C(view! { <Planner /> })
         }
         Route::Playground => {
             enter_page("Playground");
-            EitherOf7::D(view! { <Playground /> })
+            EitherOf6::D(view! { <Playground /> })
         }
-        Route::Learn => match all_labs.get().zip(learn_page.get()) {
-            Some((labs, page)) => {
-                EitherOf7::E(view! { <Provider value=labs>{page(url_state)}</Provider> })
-            }
-            None => EitherOf7::G(loading.run()),
-        },
-        Route::Lab => match all_labs.get() {
-            Some(labs) => EitherOf7::F(
-                view! { <Provider value=labs><LabRoute url_state=url_state /></Provider> },
-            ),
-            None => EitherOf7::G(loading.run()),
-        },
+        Route::Learn => EitherOf6::E(learn_page.open(url_state)),
+        Route::Lab => EitherOf6::F(view! { <LabRoute url_state preview=link_preview.clone() /> }),
     }
 }
 
@@ -161,17 +164,26 @@ fn enter_page(name: &str) {
 
 /// Mounts a fresh lab page for each scenario that the user navigates to.
 #[component]
-fn LabRoute(url_state: ReadSignal<UrlState>) -> impl IntoView {
+fn LabRoute(url_state: ReadSignal<UrlState>, preview: ViewFn) -> impl IntoView {
     // `For` remounts its child when the key changes, so a new generation discards the old player.
     let generation = RwSignal::new(0_u32);
     let reopen = Callback::new(move |()| generation.update(|count| *count += 1));
-    let text = Signal::derive(move || resolve_link(&url_state.read().encoded_scenario).text);
+    let (labs, preview) = (use_labs(), StoredValue::new(preview));
+    let missing =
+        move || labs.missing_download(&resolve_link(&url_state.read().encoded_scenario).text);
+    let frame = move |status| {
+        scroll_to(0.0, /* retries */ 0);
+        // The user may go on to another link while this one is loading.
+        Effect::new(move || {
+            url_state.track();
+            shardlab_ui::shell::show_link_preview();
+        });
+        loading_page(status, Some(preview.read_value().run()))
+    };
+    let scenario = move || view! { <OpenScenario url_state on_other_scenario=reopen /> }.into_any();
     view! {
-        <For each=move || [generation.get()] key=|generation| *generation let(_)>
-            <AfterDownloads text>
-                <OpenScenario url_state=url_state on_other_scenario=reopen />
-            </AfterDownloads>
-        </For>
+        <For each=move || [generation.get()] key=|generation| *generation
+            children=move |_| after_downloads(missing, frame, scenario) />
     }
 }
 
@@ -215,7 +227,10 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         let ResolvedLink { text, notice } = resolve_link(&url_state.encoded_scenario);
         // The layout and the notice are fixed when the page is mounted, so changing either needs a
         // new page.
-        let needs_new_page = url_state.embed != is_embedded || notice.is_some();
+        // A revision that waits for a lab needs one too, which then opens it at the link's time.
+        let needs_new_page = url_state.embed != is_embedded
+            || notice.is_some()
+            || player.labs.missing_download(&text).is_some();
         if !needs_new_page && same_scenario(&player.text.read_untracked(), &text) {
             autosave.rebase(&text);
             restore(player, &text, url_state);

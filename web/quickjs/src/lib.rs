@@ -3,7 +3,7 @@
 //!
 //! QuickJS is a WebAssembly module of its own, which most visitors never need. It is therefore not
 //! linked in, but loaded on first use. Until then, a `program` statement is an error, so a caller
-//! checks [`is_missing_for`] and awaits [`load`] before it opens a scenario.
+//! awaits [`load`] before it opens such a scenario.
 //!
 //! Each thread has its own engine, so a worker loads QuickJS again, usually from the browser's cache.
 
@@ -48,12 +48,6 @@ pub fn install() {
 #[must_use]
 pub fn is_loaded() -> bool {
     ENGINE.with_borrow(Option::is_some)
-}
-
-/// Whether the scenario has a program, and this thread cannot run it yet.
-#[must_use]
-pub fn is_missing_for(scenario: &str) -> bool {
-    !is_loaded() && shardlab_lab_program::is_used_by(scenario)
 }
 
 /// Tells [`load`] where the module is. A worker needs this, because it has no document.

@@ -9,13 +9,13 @@
 
 use std::hint::black_box;
 
-use shardlab::LABS;
 use shardlab::labs::placement::{Process, view_model, views};
 use shardlab::session::{Limits, Session, Time};
 use shardlab_layout::unit;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
 
 use super::{now_ms, respond};
+use crate::labs::engines;
 
 /// The amount of simulation between two progress reports.
 const EVENTS_PER_STEP: u32 = 12_500;
@@ -25,7 +25,7 @@ const NANOS_PER_MS: f64 = 1e6;
 
 pub(super) fn run(job: CompareJob) {
     let mut session =
-        Session::open_incremental_with_files(LABS, &job.scenario, job.files.into_files())
+        Session::open_incremental_with_files(engines(), &job.scenario, job.files.into_files())
             .with_limits(Limits::LONG_BATCH);
     session.seek(Time(job.at_micros));
     while session.has_pending_work() {

@@ -8,13 +8,13 @@
 
 use std::cell::Cell;
 
-use shardlab::LABS;
 use shardlab::labs::sql::{Process, dry_run};
 use shardlab::session::{Duration, Edit, ExecutionBudget, Limits, Session, Time};
 use shardlab_worker::Attachments;
 use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond};
+use crate::labs::engines;
 
 /// Simulation events between polls for the result. Small, because the simulation retains only the
 /// results of recent statements.
@@ -53,7 +53,7 @@ pub(super) fn run(job: DryRunJob) {
 /// Runs the statement on a copy of each SQL cluster as of `at`. Returns the first error, or else
 /// the last result.
 fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
-    let mut session = with_end_after(Session::open(LABS, scenario), at);
+    let mut session = with_end_after(Session::open(engines(), scenario), at);
     session.seek(at);
     start_progress();
     let mut last = None;
@@ -76,7 +76,8 @@ fn run_statement(scenario: &str, at: Time, statement: &Statement) -> Outcome {
 /// Runs the whole scenario, which already contains the slow statement at time `at`.
 fn run_scenario(scenario: &str, files: Attachments, at: Time) -> Outcome {
     start_progress();
-    let mut session = with_end_after(Session::open_with_budget(LABS, scenario, &UNLIMITED), at);
+    let mut session =
+        with_end_after(Session::open_with_budget(engines(), scenario, &UNLIMITED), at);
     for (name, bytes) in files.into_files().iter() {
         session.add_file(name, bytes);
     }

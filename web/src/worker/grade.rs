@@ -6,16 +6,17 @@ use shardlab_learn::GradeProgramJob;
 use shardlab_worker::grade::GradeJob;
 
 use super::{respond, yield_now};
+use crate::labs::engines;
 
 pub(super) async fn run(job: GradeJob) {
     for trial in job.trials {
-        respond::<GradeJob>(trial.grade(shardlab::LABS));
+        respond::<GradeJob>(trial.grade(engines()));
         yield_now().await;
     }
 }
 
 pub(super) async fn run_program(job: GradeProgramJob) {
-    let mut grader = Grader::new(shardlab::LABS, &job.exercise, &job.program, SEEDS);
+    let mut grader = Grader::new(engines(), &job.exercise, &job.program, SEEDS);
     loop {
         let event = grader.step();
         let is_finished = matches!(event, GradeEvent::Finished(_));

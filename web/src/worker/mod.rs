@@ -11,10 +11,19 @@ mod shrink;
 mod sweep;
 
 use js_sys::{Function, Promise};
-use shardlab_web_quickjs as quickjs;
-use shardlab_worker::{Job, Request, encode};
+use shardlab_worker::compare::CompareJob;
+use shardlab_worker::dry_run::DryRunJob;
+use shardlab_worker::grade::GradeJob;
+use shardlab_worker::history::{HistoryJob, Selection};
+use shardlab_worker::load_test::LoadTestJob;
+use shardlab_worker::parameter_sweep::ParameterSweepJob;
+use shardlab_worker::shrink::ShrinkJob;
+use shardlab_worker::sweep::SweepJob;
+use shardlab_worker::{Encoded, Job, Request, encode};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
+
+use crate::parts::{Pending, load_from};
 
 /// The minimum time between progress reports, each of which updates the page.
 const REPORT_INTERVAL_MS: f64 = 100.0;
@@ -48,51 +57,68 @@ pub async fn handle_worker_request(
     message: JsValue,
     quickjs_url: Option<String>,
 ) -> Result<(), JsValue> {
-    // The wasm binary is split into a part loaded at startup and a lazily loaded part with the
-    // simulations. A direct call to `run_job` would pull them into the former; a pointer does not.
-    (crate::labs::loaded().run_job)(serde_wasm_bindgen::from_value(message)?, quickjs_url).await;
+    if let Some(url) = quickjs_url {
+        shardlab_web_quickjs::set_url(url);
+    }
+    if let Err(reason) = run_request(serde_wasm_bindgen::from_value(message)?).await {
+        fail(&reason);
+    }
     Ok(())
 }
 
-pub(crate) async fn run_job(request: Request, quickjs_url: Option<String>) {
-    if let Some(url) = quickjs_url {
-        quickjs::set_url(url);
-    }
-    if needs_quickjs(&request)
-        && let Err(reason) = quickjs::load().await
-    {
-        return fail(&format!("The JavaScript engine could not be loaded. {reason}"));
-    }
-    match request {
-        Request::Sweep(job) => sweep::run(job).await,
-        Request::Shrink(job) => shrink::run(job).await,
-        Request::ParameterSweep(job) => parameter_sweep::run(job).await,
-        Request::LoadTest(job) => load_test::run(job).await,
-        Request::Compare(job) => compare::run(job),
-        Request::DryRun(job) => dry_run::run(job),
-        Request::Advise(job) => advisor::run(job.decode()).await,
-        Request::ShareAdvice(job) => advisor::share::run(&job.decode()),
-        Request::Grade(job) => grade::run(job).await,
-        Request::GradeProgram(job) => grade::run_program(job.decode()).await,
-        Request::History(job) => history::run(job).await,
-        Request::HistorySelection(selection) => history::select(&selection),
-    }
+/// Loads the part `$part` of the module, and evaluates `$run` in it. `$run` may use `$job` and await.
+macro_rules! run_in {
+    ($part:ident, $job:ident: $type:ty => $run:expr) => {{
+        type Run = fn($type) -> Pending<()>;
+        let run = load_from!($part, Run, |$job| Box::pin(async move { $run })).await;
+        run.map_err(|cause| format!("The worker could not be loaded. {cause}"))?($job).await
+    }};
 }
 
-fn needs_quickjs(request: &Request) -> bool {
+/// The error describes a download that has failed.
+async fn run_request(request: Request) -> Result<(), String> {
+    if let Some(scenario) = scenario_of(&request) {
+        crate::LABS.load_for(&scenario).await?;
+    }
     match request {
-        Request::Sweep(job) => quickjs::is_missing_for(&job.scenario),
-        Request::Shrink(job) => quickjs::is_missing_for(&job.scenario),
-        Request::ParameterSweep(job) => quickjs::is_missing_for(&job.scenario),
-        Request::Compare(job) => quickjs::is_missing_for(&job.scenario),
-        Request::DryRun(job) => quickjs::is_missing_for(&job.scenario),
-        Request::GradeProgram(_) => true,
-        Request::LoadTest(_)
-        | Request::Advise(_)
+        Request::Sweep(job) => run_in!(jobs, job: SweepJob => sweep::run(job).await),
+        Request::Shrink(job) => run_in!(jobs, job: ShrinkJob => shrink::run(job).await),
+        Request::ParameterSweep(job) => {
+            run_in!(jobs, job: ParameterSweepJob => parameter_sweep::run(job).await);
+        }
+        Request::LoadTest(job) => run_in!(jobs, job: LoadTestJob => load_test::run(job).await),
+        Request::History(job) => run_in!(jobs, job: HistoryJob => history::run(job).await),
+        Request::HistorySelection(job) => run_in!(jobs, job: Selection => history::select(&job)),
+        Request::Compare(job) => run_in!(plac, job: CompareJob => compare::run(job)),
+        Request::DryRun(job) => run_in!(sqll, job: DryRunJob => dry_run::run(job)),
+        Request::Advise(job) => run_in!(advi, job: Encoded => advisor::run(job.decode()).await),
+        Request::ShareAdvice(job) => {
+            run_in!(advi, job: Encoded => advisor::share::run(&job.decode()));
+        }
+        Request::Grade(job) => run_in!(cour, job: GradeJob => grade::run(job).await),
+        Request::GradeProgram(job) => {
+            run_in!(cour, job: Encoded => grade::run_program(job.decode()).await);
+        }
+    }
+    Ok(())
+}
+
+/// A scenario that needs the same labs as the request's job, if that runs any.
+fn scenario_of(request: &Request) -> Option<String> {
+    match request {
+        Request::Sweep(SweepJob { scenario, .. })
+        | Request::Shrink(ShrinkJob { scenario, .. })
+        | Request::ParameterSweep(ParameterSweepJob { scenario, .. })
+        | Request::Compare(CompareJob { scenario, .. })
+        | Request::DryRun(DryRunJob { scenario, .. }) => Some(scenario.clone()),
+        Request::LoadTest(job) => load_test::scenario(job),
+        // The trials of one answer differ only in their seeds.
+        Request::Grade(job) => job.trials.first()?.scenario().map(str::to_owned),
+        Request::GradeProgram(_) => Some(shardlab_ui_program::STARTER_DECLARATION.to_owned()),
+        Request::Advise(_)
         | Request::ShareAdvice(_)
-        | Request::Grade(_)
         | Request::History(_)
-        | Request::HistorySelection(_) => false,
+        | Request::HistorySelection(_) => None,
     }
 }
 

@@ -1,6 +1,5 @@
 //! Runs a scenario once per seed, or once per value of its `vary` statement.
 
-use shardlab::LABS;
 use shardlab::session::MetricView;
 use shardlab::session::sweep::ParameterSweep;
 use shardlab_worker::parameter_sweep::{
@@ -8,14 +7,15 @@ use shardlab_worker::parameter_sweep::{
 };
 
 use super::{respond, yield_now};
+use crate::labs::engines;
 
 /// The most events to simulate in one call. A variant may need several calls.
 const EVENTS_PER_STEP: u32 = 50_000;
 
 pub(super) async fn run(job: ParameterSweepJob) {
     let sweep = match job.variants {
-        Variants::Parameter => ParameterSweep::new(LABS, &job.scenario),
-        Variants::Seeds(count) => ParameterSweep::seeds(LABS, &job.scenario, count.into()),
+        Variants::Parameter => ParameterSweep::new(engines(), &job.scenario),
+        Variants::Seeds(count) => ParameterSweep::seeds(engines(), &job.scenario, count.into()),
     };
     let mut sweep = sweep.with_files(job.files.into_files());
     respond::<ParameterSweepJob>(ParameterSweepResponse::Total(sweep.len() as u32));

@@ -1,12 +1,12 @@
 //! Runs a scenario with many seeds inside the web worker. A run can take less than a millisecond,
 //! so the reports are sent to the page in batches rather than one by one.
 
-use shardlab::LABS;
 use shardlab::session::{Session, with_seed};
 use shardlab_js_api::report;
 use shardlab_worker::sweep::{SeedReport, SweepJob, SweepResponse};
 
 use super::{REPORT_INTERVAL_MS, now_ms, respond, yield_now};
+use crate::labs::engines;
 
 pub(super) async fn run(job: SweepJob) {
     let files = job.files.into_files();
@@ -14,7 +14,7 @@ pub(super) async fn run(job: SweepJob) {
     let mut next_report = 0.0;
     for seed in job.seeds {
         let mut session =
-            Session::open_with_files(LABS, &with_seed(&job.scenario, seed), files.clone());
+            Session::open_with_files(engines(), &with_seed(&job.scenario, seed), files.clone());
         session.run_to_end();
         batch.push(summarize(seed, &session));
         if now_ms() >= next_report {

@@ -105,18 +105,20 @@ impl Case {
 #[wasm_bindgen_test]
 async fn every_registered_lab_has_a_case() {
     let can_run_programs = can_run(program::CASE.scenario()).await;
-    assert_eq!(LABS.views.len(), LABS.simulation_registry.iter().count(), "a lab has no view");
+    // A registration prints as its lab's keyword. The order decides who parses a shared keyword.
+    assert_eq!(format!("{:?}", LABS.simulation_registry), format!("{:?}", shardlab::LABS));
+    assert_eq!(LABS.entries.len(), LABS.simulation_registry.iter().count(), "a lab has no view");
     let sessions: Vec<_> =
         CASES.iter().map(|case| Session::open(LABS.simulation_registry, case.scenario())).collect();
-    for view in LABS.views {
-        if !can_run_programs && shardlab::labs::program::is_used_by(view.starter_declaration) {
+    for (lab, view) in LABS.entries.iter().zip(LABS.views()) {
+        if !can_run_programs && shardlab::labs::program::is_used_by(lab.starter_declaration) {
             continue;
         }
         assert!(
             sessions.iter().any(|session| view.is_used_by(session)),
             "no case for `{}`",
             // This sample cluster declaration identifies the lab.
-            view.starter_declaration
+            lab.starter_declaration
         );
     }
 }

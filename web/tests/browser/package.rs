@@ -31,7 +31,7 @@ pub(crate) fn trace_hash(scenario: &str) -> String {
 
 #[wasm_bindgen_test]
 async fn run_returns_a_report() {
-    load_labs().await;
+    load_labs().await.unwrap();
     let report = api::run(&SCENARIO.into()).expect("`run` should succeed");
     assert_eq!(string_field(&report, "title"), "A small ring");
     assert_eq!(field(&report, "ok").as_bool(), Some(true));
@@ -44,7 +44,7 @@ async fn run_returns_a_report() {
 
 #[wasm_bindgen_test]
 async fn trace_hash_depends_on_the_seed() {
-    load_labs().await;
+    load_labs().await.unwrap();
     assert_eq!(trace_hash(SCENARIO), trace_hash(SCENARIO));
     assert_eq!(trace_hash(SCENARIO).len(), 16);
     assert_ne!(trace_hash(SCENARIO), trace_hash(&SCENARIO.replace("seed     7", "seed     8")));
@@ -52,7 +52,7 @@ async fn trace_hash_depends_on_the_seed() {
 
 #[wasm_bindgen_test]
 async fn parse_reports_the_line_and_a_suggestion() {
-    load_labs().await;
+    load_labs().await.unwrap();
     let parsed = api::parse(&"title x\nring 3 nodes\nat 1s crush n1\n".into())
         .expect("`parse` should succeed");
     let diagnostics = Array::from(&field(&parsed, "diagnostics"));
@@ -64,7 +64,7 @@ async fn parse_reports_the_line_and_a_suggestion() {
 
 #[wasm_bindgen_test]
 async fn sweep_reports_every_seed() {
-    load_labs().await;
+    load_labs().await.unwrap();
     let seeds =
         Array::from(&api::sweep(&SCENARIO.into(), 1.0, 6.0).expect("`sweep` should succeed"));
     assert_eq!(seeds.length(), 5);
@@ -74,7 +74,7 @@ async fn sweep_reports_every_seed() {
 
 #[wasm_bindgen_test]
 async fn invalid_arguments_throw() {
-    load_labs().await;
+    load_labs().await.unwrap();
     for non_string in [JsValue::UNDEFINED, JsValue::from_f64(5.0), JsValue::from(Array::new())] {
         for result in
             [api::run(&non_string), api::parse(&non_string), api::sweep(&non_string, 0.0, 1.0)]
@@ -98,7 +98,7 @@ async fn invalid_arguments_throw() {
 /// count must still mean "the rest of the string".
 #[wasm_bindgen_test]
 async fn substr_without_length_returns_the_suffix() {
-    load_labs().await;
+    load_labs().await.unwrap();
     let scenario = "sql 2 shards
 at 1s ann: run \"select length(substr('abcde', 3))\"
 end 2s

@@ -40,7 +40,7 @@ pub(crate) async fn open(url: &str) {
     window().local_storage().unwrap().unwrap().clear().unwrap();
     window().history().unwrap().push_state_with_url(&JsValue::NULL, "", Some(url)).unwrap();
     shardlab_ui::executor::init();
-    shardlab_web::labs::load_labs().await;
+    shardlab_web::labs::load_labs().await.unwrap();
     let handle = leptos::mount::mount_to(document().body().unwrap(), || {
         view! { <style>{stylesheet()}</style> <Page /> }
     });

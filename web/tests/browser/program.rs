@@ -10,7 +10,7 @@ const QUICKJS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/quickjs.wasm"))
 
 /// Loads whatever the scenario needs. If that is not possible, reports a skip and returns false.
 pub(crate) async fn can_run(scenario: &str) -> bool {
-    shardlab_web::labs::load_labs().await;
+    shardlab_web::labs::load_labs().await.unwrap();
     if !program::is_used_by(scenario) {
         return true;
     }

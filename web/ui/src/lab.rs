@@ -2,10 +2,10 @@
 //!
 //! The application depends on no lab. Each lab's view crate instead exports a static [`LabUi`],
 //! which overrides some fields of [`LabUi::DEFAULT`], and the entry point lists them in [`Labs`].
-//! The application calls on the labs that the open scenario uses. The crate root defines the terms.
+//! The application calls on the labs that the open scenario uses, and downloads those first. The
+//! crate root defines the terms.
 
-use std::pin::Pin;
-
+use crate::download::Download;
 use crate::player::session::{NodeSnapshot, Session, Time};
 use crate::player::{Player, SelectedItem};
 use crate::views::action::ScenarioAction;
@@ -14,27 +14,79 @@ use leptos::prelude::*;
 use shardlab_layout::comparison_spec::ComparisonSpec;
 use shardlab_layout::point::Rect;
 use shardlab_layout::timeline::TimeScale;
-use shardlab_runtime::lab::Registry;
+use shardlab_runtime::lab::{Registration, Registry};
+use shardlab_runtime::scenario::required_labs;
 
-/// The labs that the application offers.
+/// The labs that the application offers, whether or not they have been downloaded yet.
 pub struct Labs {
     /// The labs' simulation code, as opposed to their views.
     pub simulation_registry: Registry,
     /// In the order in which layers and panels appear.
-    pub views: &'static [&'static LabUi],
+    pub entries: &'static [&'static LabEntry],
+}
+
+/// What the application knows about a lab before it has downloaded it.
+pub struct LabEntry {
+    /// The lab's entry in [`Labs::simulation_registry`].
+    pub registration: Registration,
+    /// Fetches the lab's simulation and views.
+    pub download: Download,
+    /// `None` until the download has completed.
+    pub views: fn() -> Option<&'static LabUi>,
+    /// A line that declares a cluster of this lab, offered when the scenario has none.
+    pub starter_declaration: &'static str,
+}
+
+impl LabEntry {
+    /// The next file without which the lab cannot run: its own, and then any that it depends on.
+    fn missing_download(&self) -> Option<Download> {
+        let Some(views) = (self.views)() else { return Some(self.download) };
+        views.download.and_then(Download::if_missing)
+    }
 }
 
 impl Labs {
+    /// The views of the lab with this index in `entries`. A lab that has not been downloaded
+    /// contributes nothing. This is not reactive: a lab arrives only for a changed scenario, so read
+    /// it in a closure that tracks the player's text.
+    #[must_use]
+    pub fn view(&self, index: usize) -> &'static LabUi {
+        (self.entries[index].views)().unwrap_or(&LabUi::DEFAULT)
+    }
+
+    /// The [`view`](Self::view) of every lab, in the order of `entries`.
+    pub fn views(&self) -> impl Iterator<Item = &'static LabUi> {
+        (0..self.entries.len()).map(|index| self.view(index))
+    }
+
+    /// The indices of the labs that have been downloaded.
+    #[must_use]
+    pub fn loaded(&self) -> Vec<usize> {
+        (0..self.entries.len()).filter(|index| (self.entries[*index].views)().is_some()).collect()
+    }
+
     /// The views of the labs that a scenario uses.
     pub fn used_by(&self, session: &Session) -> impl Iterator<Item = &'static LabUi> {
-        self.views.iter().copied().filter(|ui| ui.is_used_by(session))
+        self.views().filter(|ui| ui.is_used_by(session))
     }
 
     /// A download without which the scenario `text` cannot run, if one is still missing.
     #[must_use]
     pub fn missing_download(&self, text: &str) -> Option<Download> {
-        let mut downloads = self.views.iter().filter_map(|ui| ui.download);
-        downloads.find(|download| (download.is_missing_for)(text))
+        let required = required_labs(self.simulation_registry, text);
+        let entries = self.entries.iter().filter(|entry| required.contains(&&entry.registration));
+        entries.copied().find_map(LabEntry::missing_download)
+    }
+
+    /// Downloads whatever the scenario `text` still needs.
+    ///
+    /// # Errors
+    /// The sentence of the first download that fails.
+    pub async fn load_for(&self, text: &str) -> Result<(), String> {
+        while let Some(download) = self.missing_download(text) {
+            download.run().await?;
+        }
+        Ok(())
     }
 }
 
@@ -56,8 +108,6 @@ pub struct LabUi {
     pub stage: fn(StageContext) -> StageLayers,
     /// Label of the button that switches the stage to this lab's drawing. Defaults to "Nodes".
     pub stage_label: Option<&'static str>,
-    /// A line that declares a cluster of this lab, offered when the scenario has none.
-    pub starter_declaration: &'static str,
     /// Whether to offer the Messages view even if no cluster holds keys.
     pub has_messages: bool,
     /// Makes the Messages view show a few labelled messages instead of many bare ones.
@@ -99,7 +149,7 @@ pub struct LabUi {
     pub compares_designs: bool,
     /// A part of the lab's sheets that opens on demand.
     pub console: Option<Console>,
-    /// A file that the page fetches when a scenario first uses the lab.
+    /// A further file that the page fetches when a scenario first uses the lab.
     pub download: Option<Download>,
     /// The Program panel, which edits the source code in the scenario's blocks.
     pub program_panel: Option<fn(Player) -> AnyView>,
@@ -131,7 +181,6 @@ impl LabUi {
         clusters: |_| Vec::new(),
         stage: |_| StageLayers::default(),
         stage_label: None,
-        starter_declaration: "",
         has_messages: false,
         message_label: None,
         inspector_panels: &[],
@@ -211,20 +260,6 @@ pub struct Console {
 /// Elsewhere, as in a lesson, the console is always open.
 #[derive(Clone, Copy)]
 pub struct ConsoleOpen(pub RwSignal<bool>);
-
-/// A part of a lab's simulation that few visitors need, and that is therefore a separate file.
-#[derive(Clone, Copy)]
-pub struct Download {
-    /// Completes the sentence "Loading …".
-    pub name: &'static str,
-    /// Whether the scenario with this text needs the file, and the file has not been loaded yet.
-    pub is_missing_for: fn(&str) -> bool,
-    /// May be called again, both during a download and after a failed one.
-    pub load: fn() -> PendingDownload,
-}
-
-/// Resolves once the file is ready for use, or to a sentence that says why it is not.
-pub type PendingDownload = Pin<Box<dyn Future<Output = Result<(), String>>>>;
 
 /// A place in the source code that a scenario embeds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -26,6 +26,7 @@
 
 pub mod closeup;
 pub mod cluster;
+pub mod download;
 pub mod executor;
 pub mod export;
 pub mod key_map;

@@ -1,19 +1,21 @@
-//! Splits the web page's wasm module in two, so that the start page appears sooner.
+//! Splits the web page's wasm module into parts, so that a link downloads only what it needs.
 //!
-//! Most of the module is the labs, the simulated systems, which the start page does not need.
-//! Leptos's splitter moves them to a second module that is loaded later.
+//! `web/src/parts.rs` marks the parts, and Leptos's splitter moves them into files of their own. It
+//! also writes a *loader*, the script that fetches and links those files on demand.
 //!
 //! Splitting must happen between the linker and wasm-bindgen, where Trunk, the page's bundler, has
 //! no hook. The post-build hook therefore runs this program, which starts again from the linker's
 //! output and replaces the files that Trunk staged.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, anyhow, bail};
+use anyhow::{Context, Result, anyhow};
 use clap::Parser;
+use serde_json::json;
 use wasm_split_cli_support::{Options, transform};
-use xtask::shell::{self, command, replace_once, run, target_dir};
+use xtask::shell::{self, command, root, run, target_dir};
 
 #[derive(Parser)]
 struct Args {
@@ -29,8 +31,8 @@ fn main() -> Result<()> {
     // The stem contains Trunk's content hash.
     let stem = staged.iter().find_map(|file| file.file_name()?.to_str()?.strip_suffix("_bg.wasm"));
     let stem = stem.context("Trunk staged no wasm module")?;
-    let [bindings, loader, main, labs] =
-        [".js", "_loader.js", "_bg.wasm", "_labs.wasm"].map(|suffix| format!("./{stem}{suffix}"));
+    let [bindings, loader, main, parts_dir] =
+        [".js", "_loader.js", "_bg.wasm", "_parts"].map(|suffix| format!("./{stem}{suffix}"));
 
     // Split the linker's output.
     let work_dir = target_dir().join("xtask/split");
@@ -41,8 +43,7 @@ fn main() -> Result<()> {
     options.main_out_path = &main_before_bindgen;
     options.main_module = &bindings;
     options.link_name = &loader;
-    let chunks = transform(options).map_err(|error| anyhow!("{error:#}"))?.split_modules;
-    let [chunk] = &chunks[..] else { bail!("expected one lazy chunk, found {chunks:?}") };
+    let part_files = transform(options).map_err(|error| anyhow!("{error:#}"))?.split_modules;
 
     // Repeat the steps that Trunk applied to the whole module.
     let mut bindgen = command("wasm-bindgen");
@@ -56,27 +57,26 @@ fn main() -> Result<()> {
     ]);
     run(bindgen.arg("--out-dir").arg(&dist).arg(&main_before_bindgen))?;
     optimize(&dist.join(&main), &dist.join(&main))?;
-    optimize(chunk, &dist.join(&labs))?;
+    fs::create_dir_all(dist.join(&parts_dir))?;
+    let mut sizes = BTreeMap::new();
+    for file in part_files {
+        let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
+        let optimized = dist.join(&parts_dir).join(&name);
+        optimize(&file, &optimized)?;
+        sizes.insert(name, fs::metadata(&optimized)?.len());
+    }
 
-    let chunk_name = chunk.file_name().unwrap_or_default().to_string_lossy();
-    let script = patch_loader(&shell::read(&work_dir.join(&loader))?, &chunk_name, &labs)?;
-    shell::write(&dist.join(loader), script)
+    // The prelude redirects the loader's requests, and leaves the rest of that script as it is.
+    let constants =
+        format!("const PARTS_DIR = {};\nconst PART_SIZES = {};\n", json!(parts_dir), json!(sizes));
+    let prelude = shell::read(&root().join("static/parts.js"))?;
+    let script = shell::read(&work_dir.join(&loader))?;
+    shell::write(&dist.join(loader), constants + &prelude + &script)
 }
 
-/// Rewrites the splitter's loader script, which fetches the second module as `chunk_name`.
-///
-/// The page has already downloaded that module with a progress bar (see `static/load.mjs`), so the
-/// script uses those bytes. A web worker lacks them, and fetches the module from `labs_url`.
-fn patch_loader(script: &str, chunk_name: &str, labs_url: &str) -> Result<String> {
-    let fetch = |url: &str| format!(r#"fetch(new URL("{url}", import.meta.url))"#);
-    let fetch_bytes = format!("{}.then((response) => response.arrayBuffer())", fetch(labs_url));
-    let bytes = format!("Promise.resolve(globalThis.shardlabLabsBytes ?? {fetch_bytes})");
-    let script = replace_once(script, &fetch(&format!("./{chunk_name}")), &bytes)?;
-    // The source is now a promise of bytes, which cannot be streamed like a response.
-    replace_once(&script, "instantiateStreaming(src", "instantiate(await src")
-}
-
-/// Optimizes a module for size.
+/// Optimizes a module for size. Sorting by name puts the instances of a generic function next to each
+/// other, where gzip's small window can exploit their similarity.
 fn optimize(input: &Path, output: &Path) -> Result<()> {
-    run(command("wasm-opt").arg("-Oz").arg(input).arg("-o").arg(output))
+    let passes = ["-Oz", "--reorder-functions-by-name"];
+    run(command("wasm-opt").args(passes).arg(input).arg("-o").arg(output))
 }

@@ -1,7 +1,7 @@
 //! Builds the web page with Trunk, and the JavaScript package with wasm-pack.
 //!
 //! A development build of the page is one unoptimized wasm module. A release build is optimized for
-//! size and split in two by the post-build hook (see `post_build`). Each function first installs
+//! size and split into parts by the post-build hook (see `post_build`). Each function first installs
 //! the tools that it needs.
 
 use std::net::TcpListener;
@@ -146,7 +146,10 @@ fn remap_paths(build: &mut Command) -> &mut Command {
 fn inspect_artifacts(dist: &Path) -> Result<()> {
     for file in shell::files(dist)? {
         let (content, name) = (fs::read(&file)?, file.strip_prefix(root())?.display());
-        println!("{:>9.1} kB  {name}", content.len() as f64 / 1e3);
+        // The subdirectories hold hundreds of small files.
+        if file.parent() == Some(dist) {
+            println!("{:>9.1} kB  {name}", content.len() as f64 / 1e3);
+        }
         if let Some(dir) = registry_dir() {
             let leaked = String::from_utf8_lossy(&content).contains(&dir);
             ensure!(!leaked, "{name} contains the local path {dir}; is RUSTFLAGS set?");

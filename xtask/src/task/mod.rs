@@ -9,9 +9,10 @@ mod course;
 pub(crate) mod post_build;
 pub(crate) mod test;
 
+use std::path::PathBuf;
 use std::process::Command;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::ValueEnum;
 use xtask::browser::Engine;
 use xtask::shell::{cargo, command, run, target_dir, tool_dir};
@@ -54,6 +55,15 @@ pub(crate) fn screenshots(args: &[String]) -> Result<()> {
 pub(crate) fn previews(all: bool) -> Result<()> {
     Engine::Chromium.find_or_install()?;
     run(harness("previews")?.arg(build::dev_page()?).args(all.then_some("--all")))
+}
+
+/// Records the animation with which the README opens.
+pub(crate) fn animation(dist: Option<PathBuf>) -> Result<()> {
+    // Fail now, and not after the build and the recording.
+    command("ffmpeg").arg("-version").output().context("the animation needs FFmpeg on PATH")?;
+    Engine::Chromium.find_or_install()?;
+    let dist = dist.map_or_else(|| build::release_page(/* public_url */ None), Ok)?;
+    run(harness("animation")?.arg(dist))
 }
 
 /// Installs the pinned JavaScript packages, and builds QuickJS from one of them.

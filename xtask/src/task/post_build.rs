@@ -11,10 +11,11 @@
 //! `<link rel="engine">` element, which the wasm loader reads. The three files of the exercises
 //! have a link element each, such as `<link rel="editor">`.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use sha2::{Digest, Sha256};
@@ -24,7 +25,7 @@ use xtask::{editor, quickjs};
 use super::course::{self, Bundle};
 
 /// Set by release builds to the path of the linker's output, which the hook then splits into the
-/// main module (`*_bg.wasm`) and a separately loaded one for the labs (`*_labs.wasm`).
+/// main module (`*_bg.wasm`) and the separately loaded parts (`*_parts/`).
 pub(super) const SPLIT_INPUT_VARIABLE: &str = "SHARDLAB_SPLIT_INPUT";
 
 /// The beginning of the element that Trunk writes for the wasm module (see `Trunk.toml`).
@@ -41,7 +42,8 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     // Add the files that the wasm module loads.
     let worker = shell::read(&root().join("static/worker.js"))?;
     let worker_url = write_hashed(dist, "worker", "js", &worker)?;
-    let previews_url = write_hashed(dist, "previews", "json", &bundle_previews()?)?;
+    let previews = preview_records()?;
+    let previews_url = write_hashed(dist, "previews", "json", format!("[{}]", previews.join(",")))?;
     let mut course_attributes = String::new();
     for Bundle { name, json } in course::bundles()? {
         let url = write_hashed(dist, name, "json", &json)?;
@@ -49,13 +51,17 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     }
     let html = add_exercise_files(dist, &html)?;
 
-    let FileListing { urls, wasm_attributes, build_id } = list_files(dist, &index, &html)?;
-    let other_attributes = format!(
-        r#"data-worker="{worker_url}" data-previews="{previews_url}" data-build="{build_id}""#
+    let listing = list_files(dist, &index, &html)?;
+    // These come after the listing, because a page that is saved for offline use has no wait to fill.
+    let link_previews_url = write_link_previews(dist, &previews)?;
+    let FileListing { main_module_bytes, build_id, .. } = &listing;
+    let attributes = format!(
+        "{course_attributes}data-bytes=\"{main_module_bytes}\" data-worker=\"{worker_url}\" \
+         data-previews=\"{previews_url}\" data-link-previews=\"{link_previews_url}\" \
+         data-build=\"{build_id}\""
     );
-    let attributes = format!("{wasm_attributes}{course_attributes}{other_attributes}");
     shell::write(&index, complete_html(&html, &attributes)?)?;
-    write_service_worker(dist, &build_id, &urls)
+    write_service_worker(dist, &listing)
 }
 
 /// Writes the files that the exercises need, and returns `html` with a link to each. Browsers do not
@@ -78,8 +84,7 @@ fn add_exercise_files(dist: &Path, html: &str) -> Result<String> {
 /// The finished files of the page, other than its HTML.
 struct FileListing {
     urls: Vec<String>,
-    /// The `data-` attributes with the sizes of the wasm modules and the URL of the labs' module.
-    wasm_attributes: String,
+    main_module_bytes: u64,
     /// A hash that changes whenever the HTML or one of the files does.
     build_id: String,
 }
@@ -87,22 +92,19 @@ struct FileListing {
 /// Lists the files in `dist` except `index`, whose contents are `html`.
 fn list_files(dist: &Path, index: &Path, html: &str) -> Result<FileListing> {
     let mut urls = Vec::new();
-    let mut wasm_attributes = String::new();
+    let mut main_module_bytes = 0;
     let mut fingerprint = html.to_owned();
     for file in shell::files(dist)?.iter().filter(|file| file.as_path() != index) {
         let url = format!("./{}", file.strip_prefix(dist)?.display());
-        let size = fs::metadata(file)?.len();
-        // The wasm files need no fingerprint: the HTML already contains their hash, in a URL.
+        // The main module needs no fingerprint: the HTML already contains its hash, in a URL.
         if url.ends_with("_bg.wasm") {
-            wasm_attributes += &format!(r#"data-bytes="{size}" "#);
-        } else if url.ends_with("_labs.wasm") {
-            wasm_attributes += &format!(r#"data-labs="{url}" data-labs-bytes="{size}" "#);
+            main_module_bytes = fs::metadata(file)?.len();
         } else {
             fingerprint += &short_hash(fs::read(file)?);
         }
         urls.push(url);
     }
-    Ok(FileListing { urls, wasm_attributes, build_id: short_hash(fingerprint) })
+    Ok(FileListing { urls, main_module_bytes, build_id: short_hash(fingerprint) })
 }
 
 /// Adds `attributes` to the engine's link element, and inserts the Content-Security-Policy.
@@ -114,10 +116,22 @@ fn complete_html(html: &str, attributes: &str) -> Result<String> {
 }
 
 /// Writes the service worker, preceded by the constants that tell it what to cache.
-fn write_service_worker(dist: &Path, build_id: &str, urls: &[String]) -> Result<()> {
-    let constants = format!("const BUILD = \"{build_id}\";\nconst FILES = {};\n", json!(urls));
+fn write_service_worker(dist: &Path, listing: &FileListing) -> Result<()> {
+    let FileListing { urls, build_id, .. } = listing;
+    let startup_urls = Vec::from_iter(urls.iter().filter(|url| is_needed_at_startup(url)));
+    let constants = format!(
+        "const BUILD = \"{build_id}\";\nconst FILES = {};\nconst STARTUP_FILES = {};\n",
+        json!(urls),
+        json!(startup_urls)
+    );
     let service_worker = shell::read(&root().join("static/offline.js"))?;
     shell::write(&dist.join("offline.js"), constants + &service_worker)
+}
+
+/// Whether every page needs the file: the main module, the scripts that belong to it, and the icon.
+fn is_needed_at_startup(url: &str) -> bool {
+    let is_part = url.contains("_parts/");
+    (url.starts_with("./shardlab") && !is_part) || url == "./icon.svg"
 }
 
 /// Writes `<stem>-<hash>.<extension>` and returns its relative URL.
@@ -132,15 +146,38 @@ fn write_hashed(
     Ok(url)
 }
 
-/// Joins the JSON Lines files of the previews into one JSON array.
-fn bundle_previews() -> Result<String> {
+/// The lines of the previews' JSON Lines files.
+fn preview_records() -> Result<Vec<String>> {
     let mut records = Vec::new();
     for file in shell::files(&root().join("static/previews"))? {
         if file.extension().is_some_and(|extension| extension == "jsonl") {
             records.extend(shell::read(&file)?.lines().map(str::to_owned));
         }
     }
-    Ok(format!("[{}]", records.join(",")))
+    Ok(records)
+}
+
+/// Writes one small file for each gallery scenario, with the title and the picture that a link to it
+/// shows while the engine arrives. Returns the URL of their directory.
+fn write_link_previews(dist: &Path, records: &[String]) -> Result<String> {
+    let scenarios = shell::files(&root().join("static/scenarios"))?;
+    let mut previews = BTreeMap::new();
+    for record in records {
+        let record: serde_json::Value = record.parse()?;
+        let name = record["name"].as_str().context("a preview has no name")?;
+        // The playground's presets have previews too, but no gallery link.
+        let file = scenarios.iter().find(|file| file.file_stem().is_some_and(|stem| stem == name));
+        let Some(file) = file else { continue };
+        let scenario = shell::read(file)?;
+        let title = scenario.lines().find_map(|line| line.strip_prefix("title ")).unwrap_or(name);
+        let preview = json!({ "title": title.trim(), "picture": record["picture"] });
+        previews.insert(name.to_owned(), preview.to_string());
+    }
+    let url = format!("./link-previews-{}/", short_hash(json!(previews).to_string()));
+    for (name, preview) in previews {
+        shell::write(&dist.join(format!("{url}{name}.json")), preview)?;
+    }
+    Ok(url)
 }
 
 /// Allows only same-origin files and the page's own inline scripts and styles.

@@ -6,7 +6,7 @@
 //! `collect_keywords!` appends at compile time. In a metric's sentence, `{count} row[s]` becomes
 //! `1 row` or `2 rows`.
 
-use crate::parts::{KINDS, collect_keywords};
+use crate::parts::{KINDS, OptionHelp, collect_keywords};
 use alloc::format;
 use alloc::vec::Vec;
 use shardlab_base::text::{
@@ -183,6 +183,28 @@ const WORKLOAD_OPTIONS: &[CommandOptions] = &[
     CommandOptions { command: "change-workload", options: workload::OVERRIDES },
 ];
 
+/// The fields of a `PartKind` that the language reference shows.
+#[derive(Clone, Copy)]
+struct PartChapter {
+    title: &'static str,
+    example: &'static str,
+    options: &'static [OptionHelp],
+}
+
+/// The page has the reference before it downloads the SQL engine. Reading `KINDS` at run time would
+/// link every part's parser, and through those the whole engine, so this copy is made at compile time.
+const PART_CHAPTERS: &[PartChapter] = &{
+    let mut chapters = [PartChapter { title: "", example: "", options: &[] }; KINDS.len()];
+    let mut index = 0;
+    while index < KINDS.len() {
+        let kind = &KINDS[index];
+        chapters[index] =
+            PartChapter { title: kind.title, example: kind.example, options: kind.options };
+        index += 1;
+    }
+    chapters
+};
+
 /// This lab's sections of the language reference, with a runnable example for each option.
 pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
     let options = ReferenceSection::new("SQL cluster", OPTIONS, |entry| {
@@ -190,7 +212,7 @@ pub(crate) fn reference_sections() -> Vec<ReferenceSection> {
             if matches!(entry.keyword, "hedge" | "follower-reads") { "3 replicas, " } else { "" };
         format!("sql      {prerequisite}{}", entry.example)
     });
-    let parts = KINDS.iter().map(|kind| {
+    let parts = PART_CHAPTERS.iter().map(|kind| {
         let entries = kind.options.iter().map(|option| {
             let shows_option = kind.example.contains(&format!(", {}", option.keyword));
             let example = if shows_option {

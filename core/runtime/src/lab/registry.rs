@@ -5,6 +5,11 @@
 //! lists these in a [`Registry`]. When the parser meets `raft 3 nodes`, for example, it asks the
 //! registry which lab owns the keyword `raft`, and lets that lab parse the rest of the line.
 //!
+//! A registration has two halves. Its *vocabulary* is the keywords with their help texts, which are
+//! small. Its *code* parses and simulates the lab's clusters, and is large. The web page starts with
+//! the vocabulary of all labs, so that completion and error messages are the same as everywhere else,
+//! and downloads the code of only those labs that a scenario needs (see [`Registration::deferred`]).
+//!
 //! The terms are defined in the crate root and in [`super`].
 
 use super::{
@@ -18,6 +23,7 @@ use crate::session::key_source::Files;
 use crate::session::precomputed::Precomputed;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
+use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -48,20 +54,31 @@ pub(crate) struct ParsedCommand {
 
 /// The entry points of one lab.
 ///
-/// Each lab crate exports one as a `static`, so the closures in `Registration::of` are
-/// monomorphized in that crate.
+/// Each lab crate exports one as a `static`, so the closures in `LabCode::of` are monomorphized in
+/// that crate.
 pub struct Registration {
     pub(crate) info: &'static LabInfo,
-    pub(crate) parse_cluster: Parser<ParsedCluster<Spec>>,
     /// Editor completions after the given words of a cluster statement.
     pub(crate) completions: fn(&[&str]) -> Vec<KeywordDoc>,
+    /// The lab's sections of the scenario language reference.
+    reference_sections: fn() -> Vec<ReferenceSection>,
+    bugs: fn() -> Vec<KeywordDoc>,
+    code: CodeSource,
+}
+
+enum CodeSource {
+    Linked(LabCode),
+    /// Returns the lab's complete registration, once the host has loaded it.
+    Deferred(fn() -> Option<&'static Registration>),
+}
+
+/// The entry points from which a lab's simulation is reachable.
+pub(crate) struct LabCode {
+    pub(crate) parse_cluster: Parser<ParsedCluster<Spec>>,
     /// Parses one of the lab's commands after its keyword.
     parse_command: fn(&'static str, &mut Reader<'_, '_>) -> ParseResult<ParsedCommand>,
     /// Parses the mode of a client operation, such as `lease` in `get x by lease`.
     parse_mode: fn(&mut Reader<'_, '_>) -> ParseResult<OperationMode>,
-    /// The lab's sections of the scenario language reference.
-    reference_sections: fn() -> Vec<ReferenceSection>,
-    bugs: fn() -> Vec<KeywordDoc>,
     find_invariant: fn(&str) -> Option<InvariantRef>,
     /// Combines a metric over this lab's clusters among the given ones.
     aggregate_metric: fn(&str, &[&LabMetrics], Time) -> Option<Number>,
@@ -73,17 +90,55 @@ impl Registration {
     /// Registers lab `L`.
     #[must_use]
     pub const fn of<L: Lab>() -> Self {
+        Self::with_code::<L>(CodeSource::Linked(LabCode::of::<L>()))
+    }
+
+    /// Registers the vocabulary of lab `L` without referring to its code, which a linker can then
+    /// put into a file of its own. `loaded` returns the result of [`Self::of`] once that file has
+    /// arrived. Until then, a statement that needs the code is an error, so the host should first
+    /// load the labs that [`crate::scenario::required_labs`] names.
+    #[must_use]
+    pub const fn deferred<L: Lab>(loaded: fn() -> Option<&'static Self>) -> Self {
+        Self::with_code::<L>(CodeSource::Deferred(loaded))
+    }
+
+    const fn with_code<L: Lab>(code: CodeSource) -> Self {
+        Self {
+            info: L::INFO,
+            completions: L::Spec::completions,
+            reference_sections: L::Spec::reference_sections,
+            bugs: || L::BUGS.iter().map(|doc| KeywordDoc::new(doc.keyword, doc.help)).collect(),
+            code,
+        }
+    }
+
+    fn code(&self) -> Option<&LabCode> {
+        match &self.code {
+            CodeSource::Linked(code) => Some(code),
+            CodeSource::Deferred(loaded) => loaded()?.code(),
+        }
+    }
+
+    /// The lab's code, or an error at the reader's position if it has not been loaded.
+    pub(crate) fn require_code(&self, reader: &mut Reader<'_, '_>) -> ParseResult<&LabCode> {
+        match self.code() {
+            Some(code) => Ok(code),
+            None => reader.fail(format!("the `{}` lab has not been loaded", self.info.keyword())),
+        }
+    }
+}
+
+impl LabCode {
+    const fn of<L: Lab>() -> Self {
         assert!(
             L::KEY_VALUE.is_some() == L::INFO.has_clients(),
             "key-value stores, and only they, must set `Lab::KEY_VALUE`"
         );
         Self {
-            info: L::INFO,
             parse_cluster: |keyword, reader| {
                 let ParsedCluster { spec, common } = L::Spec::parse(keyword, reader)?;
                 Ok(ParsedCluster { spec: Spec::new::<L>(spec), common })
             },
-            completions: L::Spec::completions,
             parse_command: |keyword, reader| {
                 let AddressedCommand { targets, command } =
                     L::Spec::parse_command(keyword, reader)?;
@@ -94,8 +149,6 @@ impl Registration {
                 Some(store) => store.parse_mode(reader).map(OperationMode::new::<L>),
                 None => reader.fail(String::from("only key-value stores have operation modes")),
             },
-            reference_sections: L::Spec::reference_sections,
-            bugs: || L::BUGS.iter().map(|doc| KeywordDoc::new(doc.keyword, doc.help)).collect(),
             find_invariant: |keyword| {
                 L::Invariant::from_keyword(keyword).map(InvariantRef::new::<L>)
             },
@@ -148,6 +201,11 @@ impl Registry {
         self.0.iter().copied()
     }
 
+    /// The code of the labs that have been loaded. The others cannot have a cluster in any scenario.
+    pub(crate) fn loaded(self) -> impl Iterator<Item = &'static LabCode> {
+        self.iter().filter_map(Registration::code)
+    }
+
     /// Concatenates, over all labs, the keyword list that `list` selects.
     pub fn keywords<T: Copy + 'static>(
         self,
@@ -188,7 +246,7 @@ impl Registry {
     pub fn invariant(self, keyword: &str) -> Option<InvariantRef> {
         let client_invariant =
             client::invariants::ClientInvariant::from_keyword(keyword).map(InvariantRef::client);
-        client_invariant.or_else(|| self.iter().find_map(|lab| (lab.find_invariant)(keyword)))
+        client_invariant.or_else(|| self.loaded().find_map(|lab| (lab.find_invariant)(keyword)))
     }
 
     /// The lab whose cluster statement starts with `keyword`.
@@ -216,7 +274,7 @@ impl Registry {
         now: Time,
     ) -> Option<Number> {
         let clusters: SmallVec<[_; 4]> = clusters.collect();
-        self.iter().find_map(|lab| (lab.aggregate_metric)(keyword, &clusters, now))
+        self.loaded().find_map(|lab| (lab.aggregate_metric)(keyword, &clusters, now))
     }
 
     /// The labs' sections of the language reference.
@@ -224,33 +282,43 @@ impl Registry {
         self.iter().flat_map(|lab| (lab.reference_sections)())
     }
 
-    /// Parses a lab-specific command, if one is next. A command that several labs share goes to the
-    /// first lab that `is_addressed`, or else to the first that has it.
+    /// The lab that parses the command `word`, and that lab's copy of the keyword. A command that
+    /// several labs share goes to the first lab that `is_addressed`, or else to the first that has it.
+    pub(crate) fn command_owner(
+        self,
+        word: &str,
+        is_addressed: impl Fn(&Registration) -> bool,
+    ) -> Option<(&'static Registration, &'static str)> {
+        let candidates = self.iter().filter_map(|lab| {
+            let command = lab.info.commands.iter().find(|command| command.keyword == word)?;
+            Some((lab, command.keyword))
+        });
+        // `false` sorts first, so an addressed lab wins, and ties go to the earlier lab.
+        candidates.min_by_key(|(lab, _)| !is_addressed(lab))
+    }
+
+    /// Parses a lab-specific command, if one is next.
     pub(crate) fn parse_command(
         self,
         is_addressed: impl Fn(&Registration) -> bool,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<Option<ParsedCommand>> {
-        let next = reader.peek_text();
-        let candidates = self.iter().filter_map(|lab| {
-            let command = lab.info.commands.iter().find(|command| command.keyword == next)?;
-            Some((lab, command.keyword))
-        });
-        // `false` sorts first, so an addressed lab wins, and ties go to the earlier lab.
-        let Some((lab, keyword)) = candidates.min_by_key(|(lab, _)| !is_addressed(lab)) else {
+        let Some((lab, keyword)) = self.command_owner(reader.peek_text(), is_addressed) else {
             return Ok(None);
         };
         reader.next_token();
-        (lab.parse_command)(keyword, reader).map(Some)
+        (lab.require_code(reader)?.parse_command)(keyword, reader).map(Some)
+    }
+
+    /// The lab that parses the operation mode `word`.
+    pub(crate) fn mode_owner(self, word: &str) -> Option<&'static Registration> {
+        self.iter().find(|lab| contains_keyword(lab.info.key_value().operation_modes, word))
     }
 
     /// Parses the mode that follows `by` in a client operation.
     pub(crate) fn parse_mode(self, reader: &mut Reader<'_, '_>) -> ParseResult<OperationMode> {
-        let next = reader.peek_text();
-        if let Some(lab) =
-            self.iter().find(|lab| contains_keyword(lab.info.key_value().operation_modes, next))
-        {
-            return (lab.parse_mode)(reader);
+        if let Some(lab) = self.mode_owner(reader.peek_text()) {
+            return (lab.require_code(reader)?.parse_mode)(reader);
         }
         let modes: Vec<KeywordDoc> = self.keywords(|lab| lab.key_value().operation_modes).collect();
         match reader.next_token() {

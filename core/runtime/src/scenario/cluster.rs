@@ -38,7 +38,8 @@ pub(super) fn parse_cluster(
         };
         return reader.fail(message);
     }
-    let ParsedCluster { spec: lab_spec, common } = (lab.parse_cluster)(keyword, reader)?;
+    let code = lab.require_code(reader)?;
+    let ParsedCluster { spec: lab_spec, common } = (code.parse_cluster)(keyword, reader)?;
     let other_specs = Vec::from_iter(existing_clusters().map(|other| &other.lab_spec));
     lab_spec.check_shared_limits(reader, &other_specs)?;
     scenario.add_cluster(ClusterSpec { name, lab_spec, common });

@@ -158,8 +158,22 @@ pub(super) struct DeclaredCluster<'t> {
     pub(super) lab: &'static Registration,
 }
 
+/// Whether a command with this `subject` addresses one of the `declared` clusters of `lab`. A command
+/// without a subject addresses all clusters.
+pub(super) fn is_addressed(
+    declared: &[DeclaredCluster<'_>],
+    subject: Option<&str>,
+    lab: &Registration,
+) -> bool {
+    let is_named = |cluster: &DeclaredCluster<'_>| subject.is_none_or(|name| name == cluster.name);
+    declared.iter().any(|cluster| cluster.lab == lab && is_named(cluster))
+}
+
 /// Looks ahead for cluster statements, because a command may precede the cluster that it addresses.
-fn declared_clusters<'t>(labs: Registry, lines: &[Line<'t>]) -> Vec<DeclaredCluster<'t>> {
+pub(super) fn declared_clusters<'t>(
+    labs: Registry,
+    lines: &[Line<'t>],
+) -> Vec<DeclaredCluster<'t>> {
     let declaration = |line: &Line<'t>| {
         let name = match &line.tokens[..] {
             [_, name, colon, ..] if colon.raw == ":" => name.raw,

@@ -58,11 +58,7 @@ pub(super) fn parse(
     {
         return parse_operation(labs, reader, String::from(subject));
     }
-    let is_addressed = |lab: &Registration| {
-        declared.iter().any(|cluster| {
-            cluster.lab == lab && subject.is_none_or(|subject| subject == cluster.name)
-        })
-    };
+    let is_addressed = |lab: &Registration| super::parse::is_addressed(declared, subject, lab);
     let Some(parsed) = labs.parse_command(is_addressed, reader)? else {
         let command = parse_builtin(labs, reader, subject, has_timing_clause)?;
         if let Some(subject) = subject

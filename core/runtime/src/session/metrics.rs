@@ -154,7 +154,7 @@ impl Session {
             return None;
         }
         let collectors: Vec<_> = selected.iter().map(|metrics| &metrics.lab).collect();
-        let mut labs = self.script.scenario.labs.iter();
+        let mut labs = self.script.scenario.labs.loaded();
         let lab_series = labs.find_map(|lab| (lab.series)(keyword, &collectors, now));
         let values = lab_series.or_else(|| common_series(keyword, &selected, now))?;
         let bucket_width = Series::bucket_width_at(now);

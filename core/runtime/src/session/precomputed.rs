@@ -33,7 +33,7 @@ pub struct Precomputed {
 impl Precomputed {
     /// Asks the labs for their work on `scenario`. They may reuse the results in `previous`.
     pub(super) fn plan(scenario: &Scenario, files: &Rc<Files>, previous: &Self) -> Self {
-        let labs = scenario.labs.iter();
+        let labs = scenario.labs.loaded();
         let jobs = labs.filter_map(|lab| (lab.plan_precomputation)(scenario, files, previous));
         Self { jobs: jobs.collect(), is_complete: false }
     }

@@ -18,7 +18,7 @@ const LOAD_PICTURE: PictureOf = |lab| lab.load_picture;
 /// A cluster whose lab can draw the selected picture.
 #[derive(Clone, PartialEq, Eq, Hash, Serialize)]
 struct Subject {
-    /// The index of the lab in `Labs::views`.
+    /// The index of the lab in `Labs::entries`.
     lab: usize,
     cluster: usize,
     name: String,
@@ -26,7 +26,7 @@ struct Subject {
 
 fn subjects(labs: &Labs, session: &Session, picture_of: PictureOf) -> Vec<Subject> {
     let mut subjects = Vec::new();
-    for (lab, lab_ui) in labs.views.iter().enumerate().filter(|(_, ui)| picture_of(ui).is_some()) {
+    for (lab, lab_ui) in labs.views().enumerate().filter(|(_, ui)| picture_of(ui).is_some()) {
         for cluster in (lab_ui.clusters)(session) {
             let name = session.scenario().clusters[cluster].name.clone();
             subjects.push(Subject { lab, cluster, name });
@@ -69,7 +69,7 @@ fn frames(
     let subjects = player.watch_text(move |session| subjects(player.labs, session, picture_of));
     let frame = move |Subject { lab, cluster, name }: Subject| {
         let picture =
-            picture_of(player.labs.views[lab]).map(|draw| untrack(|| draw(player, cluster)));
+            picture_of(player.labs.view(lab)).map(|draw| untrack(|| draw(player, cluster)));
         view! {
             <div class="closeup-frame">
                 <h3 hidden=move || subjects.read().len() == 1>{name}</h3>

@@ -125,10 +125,10 @@ fn OtherCharts(results: RunResults, plots: RequestPlots) -> impl IntoView {
         primary.with(|primary| cluster_names.with(|names| movement_plot(primary, names)))
     });
     let used_lab_indices = player.watch_text(move |session| {
-        let is_used = |index: &usize| player.labs.views[*index].is_used_by(session);
-        (0..player.labs.views.len()).filter(is_used).collect::<Vec<_>>()
+        let is_used = |index: &usize| player.labs.view(*index).is_used_by(session);
+        (0..player.labs.entries.len()).filter(is_used).collect::<Vec<_>>()
     });
-    let lab_charts = move |index: usize| untrack(|| (player.labs.views[index].charts)(player));
+    let lab_charts = move |index: usize| untrack(|| (player.labs.view(index).charts)(player));
     view! {
         <div class="charts">
             <Show when=move || key_movement.with(Option::is_some)>

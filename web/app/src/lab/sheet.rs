@@ -29,7 +29,7 @@ impl SheetMargins {
 /// A cluster that is shown as a sheet.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize)]
 struct SheetId {
-    /// The index in `Labs::views` of the lab that renders it.
+    /// The index in `Labs::entries` of the lab that renders it.
     lab: usize,
     cluster: usize,
 }
@@ -43,7 +43,7 @@ struct Design {
 
 fn cluster_sheets(labs: &Labs, session: &Session) -> Vec<SheetId> {
     let mut sheets = Vec::new();
-    for (lab, lab_ui) in labs.views.iter().enumerate() {
+    for (lab, lab_ui) in labs.views().enumerate() {
         if lab_ui.sheet.is_some() {
             let clusters = (lab_ui.clusters)(session).into_iter();
             sheets.extend(clusters.map(|cluster| SheetId { lab, cluster }));
@@ -87,16 +87,16 @@ pub fn Sheets(
     };
     let has_declarations =
         player.watch(|session| session.scenario().declared_names().next().is_some());
-    let declaration_sheets = move || {
-        let renderers = player.labs.views.iter().filter_map(|lab_ui| lab_ui.declaration_sheets);
-        renderers.map(|render| untrack(|| render(player, thumbnail))).collect_view()
+    let loaded_labs = player.watch_text(move |_| player.labs.loaded());
+    let declaration_sheets = move |lab: usize| {
+        player.labs.view(lab).declaration_sheets.map(|render| untrack(|| render(player, thumbnail)))
     };
     // A sheet's controls depend on its position among the others, so its key includes them all.
     let key = move |sheet: &SheetId| (*sheet, sheets.get_untracked());
     let shown_sheets =
         move || sheets.get().into_iter().filter(move |sheet| is_shown(sheet.cluster));
     let sheet = move |SheetId { lab, cluster }: SheetId| {
-        player.labs.views[lab].sheet.map(|sheet| untrack(|| sheet(player, cluster, thumbnail)))
+        player.labs.view(lab).sheet.map(|sheet| untrack(|| sheet(player, cluster, thumbnail)))
     };
     view! {
         <Show when=move || !sheets.with(Vec::is_empty) || has_declarations.get()>
@@ -110,7 +110,7 @@ pub fn Sheets(
                     </div>
                 </Show>
                 <For each=shown_sheets key=key children=sheet />
-                {declaration_sheets}
+                <For each=move || loaded_labs.get() key=|lab| *lab children=declaration_sheets />
             </div>
         </Show>
     }

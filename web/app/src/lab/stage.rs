@@ -11,7 +11,7 @@ use super::sheet::{SheetMargins, Sheets};
 use crate::panels::empty_stage::EmptyStage;
 use shardlab_layout::point::{Rect, Size, area_beside_sheets, format_px, split_grid};
 use shardlab_layout::unit;
-use shardlab_ui::lab::{LabUi, StageContext};
+use shardlab_ui::lab::{LabUi, StageContext, StageLayers};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::measure::use_element_size;
 
@@ -96,7 +96,7 @@ pub fn Stage(
     let size = use_element_size(stage_ref);
     let StageLayout { cluster_bounds, sheet_margins } = StageLayout::watch(player, size, thumbnail);
     let frame_count = Memo::new(move |_| cluster_bounds.with(Vec::len));
-    let stage_context = |lab_ui: &'static LabUi| {
+    let stage_context = move |lab_ui: &'static LabUi| {
         let lab_clusters = player.watch_text(lab_ui.clusters);
         let clusters = Memo::new(move |_| {
             let frame_count = frame_count.get();
@@ -110,28 +110,35 @@ pub fn Stage(
         });
         StageContext { player, thumbnail, clusters, cluster_bounds }
     };
-    let mut drawing = Vec::new();
-    let mut overlays = Vec::new();
-    for &lab_ui in player.labs.views {
-        let layer = (lab_ui.stage)(stage_context(lab_ui));
-        drawing.push(layer.drawing);
-        overlays.push(layer.overlay);
-    }
+    let loaded_labs = player.watch_text(move |_| player.labs.loaded());
     let (width, height) = (move || size.get().width, move || size.get().height);
-    view! {
-        <div class="stage" class:small=thumbnail node_ref=stage_ref data-role="stage">
+    // The layers are built once, and again only if an edit has made another lab arrive.
+    let layers = move |loaded: Vec<usize>| {
+        let layers_of = |index| {
+            let lab_ui = player.labs.view(index);
+            let StageLayers { drawing, overlay } = (lab_ui.stage)(stage_context(lab_ui));
+            (drawing, overlay)
+        };
+        let (drawings, overlays): (Vec<_>, Vec<_>) =
+            untrack(|| loaded.into_iter().map(layers_of).unzip());
+        view! {
             <svg
                 class="stage-drawing"
                 role=if thumbnail { "img" } else { "group" }
-                aria-label=label
+                aria-label=label.clone()
                 width=move || format_px(width())
                 height=move || format_px(height())
                 on:click=move |_| player.clear_selection()
             >
                 <PatternDefs />
-                {drawing}
+                {drawings}
             </svg>
             {overlays}
+        }
+    };
+    view! {
+        <div class="stage" class:small=thumbnail node_ref=stage_ref data-role="stage">
+            <For each=move || [loaded_labs.get()] key=Clone::clone children=layers />
             <Sheets player=player thumbnail=thumbnail margins=sheet_margins />
             <Show when=move || !thumbnail><EmptyStage player=player /></Show>
             <SimulationProgress player=player />
@@ -180,14 +187,14 @@ pub fn SimulationProgress(player: Player) -> impl IntoView {
 #[component]
 pub fn HaltNotice(player: Player) -> impl IntoView {
     let lab_index = Memo::new(move |_| {
-        let handles_halt = |lab_ui: &&LabUi| {
+        let handles_halt = |lab_ui: &LabUi| {
             lab_ui.halted_view.is_some() && player.read(|session| lab_ui.is_used_by(session))
         };
         let is_halted = player.halted_at.get().is_some();
-        if is_halted { player.labs.views.iter().position(handles_halt) } else { None }
+        if is_halted { player.labs.views().position(handles_halt) } else { None }
     });
     move || {
-        let lab_ui = player.labs.views[lab_index.get()?];
+        let lab_ui = player.labs.view(lab_index.get()?);
         lab_ui.halted_view.map(|view| untrack(|| view(player)))
     }
 }

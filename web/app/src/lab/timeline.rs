@@ -56,7 +56,7 @@ struct ClusterLane {
 
 fn cluster_lanes(labs: &Labs, session: &Session) -> Vec<ClusterLane> {
     let mut lanes = Vec::new();
-    for lab_ui in labs.views {
+    for lab_ui in labs.views() {
         let Some(lane) = lab_ui.timeline_lane else { continue };
         let clusters = (lab_ui.clusters)(session).into_iter();
         lanes.extend(clusters.map(|cluster| ClusterLane { cluster, lane }));

@@ -3,7 +3,7 @@
 //! The simulation is the last part of the page to arrive, so the section appears in three steps
 //! that look alike. `static/index.html` shows the text, the buttons and a *still*, which is a
 //! recorded frame of the run. When the application mounts, [`Hero`] replaces the text and buttons
-//! and adopts the still. When the labs have loaded, the run takes over at the moment of the still.
+//! and adopts the still. When the SQL lab has loaded, the run takes over at the still's moment.
 //!
 //! A button only requests its action, and the run performs it as soon as it can. A click in the
 //! first two steps is therefore not lost. Each action adds statements to the scenario, so that the
@@ -15,12 +15,14 @@ pub mod view;
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_ui::lab::Labs;
+use shardlab_builder::presets;
+use shardlab_ui::lab::use_labs;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::use_visibility;
 
 use self::action::Action;
 use self::run::{Controls, LiveRun};
+use crate::panels::download::after_downloads;
 
 /// Common questions, each with a link to the page that answers it.
 const QUESTIONS: [(&str, &str); 4] = [
@@ -30,14 +32,9 @@ const QUESTIONS: [(&str, &str); 4] = [
     ("Is a lease read safe when clocks drift?", "#gallery=reads-lease-drift&view=results"),
 ];
 
-/// The context from which the hero gets the labs, and what to show until it has them.
+/// The context from which the hero gets its still.
 #[derive(Clone)]
-pub struct Startup {
-    pub labs: Signal<Option<&'static Labs>>,
-    pub still: ViewFn,
-    /// The progress of the download, or the reason why it failed.
-    pub loader_status: ViewFn,
-}
+pub struct HeroStill(pub ViewFn);
 
 #[component]
 pub fn Hero() -> impl IntoView {
@@ -67,14 +64,16 @@ pub fn Hero() -> impl IntoView {
 
 #[component]
 fn Demo() -> impl IntoView {
-    let Startup { labs, still, loader_status } = expect_context();
+    let HeroStill(still) = expect_context();
+    let labs = use_labs();
     let demo = NodeRef::<html::Div>::new();
     let controls = Controls::new(use_visibility(demo));
     let Controls { has_started, is_paused, link, .. } = controls;
-    let run = move || match labs.get() {
-        Some(labs) => view! { <LiveRun labs controls /> }.into_any(),
-        None => view! { <div class="hero-report">{loader_status.run()}</div> }.into_any(),
-    };
+    let run = after_downloads(
+        move || labs.missing_download(&presets::START_PAGE.scenario()),
+        |status| view! { <div class="hero-report">{status}</div> }.into_any(),
+        move || view! { <LiveRun labs controls /> }.into_any(),
+    );
     let play_label =
         Signal::derive(move || if is_paused.get() { "Play" } else { "Pause" }.to_owned());
     let play_icon = Signal::derive(move || play_label.get().to_lowercase());

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use crate::panels::reference::add_line;
 use shardlab_base::text::token::BLOCK_QUOTE;
-use shardlab_ui::lab::LabUi;
+use shardlab_ui::lab::LabEntry;
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 
@@ -16,8 +16,8 @@ pub fn EmptyStage(player: Player) -> impl IntoView {
         session.scenario().cluster_names().next().is_none()
             && session.scenario().declared_names().next().is_none()
     });
-    let starter_button = move |lab_ui: &&LabUi| {
-        let line = lab_ui.starter_declaration;
+    let starter_button = move |lab: &&LabEntry| {
+        let line = lab.starter_declaration;
         // The label leaves out a block of source code.
         let label = line.split(BLOCK_QUOTE).next().unwrap_or(line).trim_end();
         view! { <Button label class="small mono" on_press=move |()| add_line(player, line) /> }
@@ -27,7 +27,7 @@ pub fn EmptyStage(player: Player) -> impl IntoView {
             <div class="stage-empty" data-role="stage-empty">
                 <p>"The scenario defines no cluster. Start with one of these lines:"</p>
                 <div class="button-row">
-                    {player.labs.views.iter().map(starter_button).collect_view()}
+                    {player.labs.entries.iter().map(starter_button).collect_view()}
                 </div>
             </div>
         </Show>

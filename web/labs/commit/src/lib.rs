@@ -28,6 +28,10 @@ use shardlab_ui::lab::{Console, ConsoleOpen, LabUi};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str =
+    "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
@@ -49,7 +53,6 @@ pub const UI: LabUi = LabUi {
     ],
     has_live_metrics: true,
     comparison: Some(&comparison::TRANSFER_COMPARISON),
-    starter_declaration: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
     ..LabUi::DEFAULT
 };
 

@@ -24,6 +24,9 @@ use shardlab_ui::widgets::measure::use_element_size;
 
 use self::scene::Scene;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "ids a: snowflake, 3 nodes, 1000/s each, 10000 ids";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ids::Process>,
@@ -38,7 +41,6 @@ pub const UI: LabUi = LabUi {
         initially_open: false,
         view: |player, _| view! { <decoder::IdDecoder player=player /> }.into_any(),
     }],
-    starter_declaration: "ids a: snowflake, 3 nodes, 1000/s each, 10000 ids",
     stage_label: Some("IDs"),
     ..LabUi::DEFAULT
 };

@@ -52,7 +52,10 @@ use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Chart;
 
-/// This lab's hooks into the page. A placement takes no simulated time and sends no messages.
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "place a: jump, 10 nodes";
+
+/// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<placement::Process>,
     stage,
@@ -84,7 +87,6 @@ pub const UI: LabUi = LabUi {
     declaration_sheets: Some(tables::sheets),
     supports_key_lookup: true,
     // Offered to the user when the scenario declares no placement.
-    starter_declaration: "place a: jump, 10 nodes",
     ..LabUi::DEFAULT
 };
 

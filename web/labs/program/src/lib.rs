@@ -21,7 +21,8 @@ mod stage;
 
 use leptos::prelude::*;
 use shardlab_lab_program::{Process, view_model};
-use shardlab_ui::lab::{Download, LabUi};
+use shardlab_ui::download::Download;
+use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
@@ -31,7 +32,8 @@ pub use shardlab_lab_program::Position;
 pub use shardlab_lab_program::view_model::has_history;
 pub use shardlab_web_quickjs as quickjs;
 
-const STARTER_DECLARATION: &str = r#"program 3 nodes """
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = r#"program 3 nodes """
 node.on("init", () => console.log(`Hello from ${node.nodeId()}`));
 """"#;
 
@@ -46,12 +48,11 @@ pub const UI: LabUi = LabUi {
     program_panel: Some(panel::program_panel),
     download: Some(Download {
         name: "the JavaScript engine",
-        is_missing_for: quickjs::is_missing_for,
+        is_loaded: quickjs::is_loaded,
         load: || Box::pin(quickjs::load()),
     }),
     run_until_suggestions: &["log", "halted", "wrong reply", "leader", "crash"],
     run_until_event_kinds: &["log", "wrong reply", "leader"],
-    starter_declaration: STARTER_DECLARATION,
     ..LabUi::DEFAULT
 };
 

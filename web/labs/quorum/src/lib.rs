@@ -34,6 +34,9 @@ use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "quorum 5 nodes, 3 replicas, read 2, write 2";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<quorum::Process>,
@@ -58,7 +61,6 @@ pub const UI: LabUi = LabUi {
         view: |player, _| view! { <KeyReplicas player=player /> }.into_any(),
     }],
     supports_key_lookup: true,
-    starter_declaration: "quorum 5 nodes, 3 replicas, read 2, write 2",
     ..LabUi::DEFAULT
 };
 

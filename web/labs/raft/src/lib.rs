@@ -34,6 +34,9 @@ use shardlab_ui::lab::{LabUi, Panel, PlottedMetric, StageContext, StageLayers, T
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "raft 5 nodes";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<raft::Process>,
@@ -91,7 +94,6 @@ pub const UI: LabUi = LabUi {
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
     // Offered as a first line when the scenario declares no cluster.
-    starter_declaration: "raft 5 nodes",
     ..LabUi::DEFAULT
 };
 

@@ -30,6 +30,9 @@ use band::RingLayout;
 use load_bars::load_bars;
 use model::RingModel;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "ring 4 nodes, 100 vnodes";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ring::Process>,
@@ -43,7 +46,6 @@ pub const UI: LabUi = LabUi {
     run_until_suggestions: &["joined", "crash", "lost", "left", "suspected", "replaced"],
     supports_key_lookup: true,
     // Suggested to the user as a starting point for a scenario.
-    starter_declaration: "ring 4 nodes, 100 vnodes",
     ..LabUi::DEFAULT
 };
 

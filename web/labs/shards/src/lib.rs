@@ -35,6 +35,9 @@ use shardlab_ui::picture::{ClusterPicture, Picture, delivered_flows};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "shards 5 machines, 3 groups, 10 shards, 3 replicas";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
@@ -82,7 +85,6 @@ pub const UI: LabUi = LabUi {
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
     comparison: Some(&MIGRATION_METRICS),
-    starter_declaration: "shards 5 machines, 3 groups, 10 shards, 3 replicas",
     ..LabUi::DEFAULT
 };
 

@@ -56,6 +56,9 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use wasm_bindgen::JsCast;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "sql a: 4 shards";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
@@ -83,7 +86,6 @@ pub const UI: LabUi = LabUi {
     stage_label: Some("Cluster"),
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
-    starter_declaration: "sql a: 4 shards",
     setup_end: shardlab_lab_sql::setup::end,
     ..LabUi::DEFAULT
 };

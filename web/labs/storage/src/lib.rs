@@ -20,6 +20,9 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::views::chart::Tables;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "engine a: lsm levelled, 10000 keys, 8 workers, reads 50%";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
@@ -35,7 +38,6 @@ pub const UI: LabUi = LabUi {
     // Metrics are shown as of the playback position rather than for the whole run.
     has_live_metrics: true,
     // Suggested to the user as a starting point for a scenario.
-    starter_declaration: "engine a: lsm levelled, 10000 keys, 8 workers, reads 50%",
     ..LabUi::DEFAULT
 };
 

@@ -41,6 +41,9 @@ use shardlab_ui::player::{Player, SelectedItem};
 /// A wide stage shows this many databases side by side.
 const DATABASES_PER_ROW: usize = 3;
 
+/// The cluster that is offered when a scenario has none.
+pub const STARTER_DECLARATION: &str = "database a: repeatable-read, x = 10, y = 20";
+
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
@@ -61,7 +64,6 @@ pub const UI: LabUi = LabUi {
     run_until_suggestions: &["blocked", "aborted", "committed"],
     has_live_metrics: true,
     comparison: Some(&comparison::DATABASE_COMPARISON),
-    starter_declaration: "database a: repeatable-read, x = 10, y = 20",
     ..LabUi::DEFAULT
 };
 

@@ -20,8 +20,10 @@ mod story;
 mod task;
 
 use leptos::prelude::*;
+use shardlab_app::panels::download::after_downloads;
 use shardlab_course::{Block, Section};
 use shardlab_ui::closeup::NameColors;
+use shardlab_ui::lab::use_labs;
 
 use crate::model::library::Step;
 use crate::pages::heading;
@@ -29,8 +31,22 @@ use crate::prose::{Prose, inline};
 use crate::store;
 use run::Run;
 
-/// `beat_number` counts from one, and matters only if the step has beats.
+/// Shows a step once its labs have loaded. `beat_number` counts from one, and matters only if the
+/// step has beats.
 pub(crate) fn page(step: Step, beat_number: usize) -> AnyView {
+    // A lesson loads the labs of all its steps, so that the reader waits only once. Its recap shows
+    // their pictures too.
+    let steps = if step.is_sequential() { step.siblings().collect() } else { vec![step] };
+    let scenarios = Vec::from_iter(steps.iter().flat_map(|step| step.section().scenarios()));
+    let labs = use_labs();
+    after_downloads(
+        move || scenarios.iter().find_map(|scenario| labs.missing_download(scenario)),
+        |status| view! { <div class="learn-page">{status}</div> }.into_any(),
+        move || loaded_page(step, beat_number),
+    )
+}
+
+fn loaded_page(step: Step, beat_number: usize) -> AnyView {
     provide_context(NameColors::default());
     if step.is_sequential() {
         Effect::new(move || store::update(|progress| progress.last_step = Some(step.path())));

@@ -55,8 +55,7 @@ pub fn Inspector(player: Player) -> impl IntoView {
 /// The panel for a selected item: its lab's own if there is one, otherwise the generic one.
 #[component]
 fn ItemPanel(player: Player, item: SelectedItem) -> impl IntoView {
-    if let Some(panel) = player.labs.views.iter().find_map(|lab_ui| (lab_ui.inspect)(player, &item))
-    {
+    if let Some(panel) = player.labs.views().find_map(|lab_ui| (lab_ui.inspect)(player, &item)) {
         return EitherOf5::A(panel);
     }
     match item {
@@ -75,7 +74,7 @@ fn ItemPanel(player: Player, item: SelectedItem) -> impl IntoView {
 
 /// The sections that labs add to the panel of a message or an event.
 fn lab_details(player: Player, item: &SelectedItem) -> Vec<AnyView> {
-    player.labs.views.iter().filter_map(|lab_ui| (lab_ui.message_details)(player, item)).collect()
+    player.labs.views().filter_map(|lab_ui| (lab_ui.message_details)(player, item)).collect()
 }
 
 /// What the panel of an event reads from the trace.

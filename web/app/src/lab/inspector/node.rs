@@ -33,7 +33,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
     });
     let lab_details = Memo::new(move |_| {
         node_snapshot.with(|node_snapshot| {
-            let mut lab_uis = player.labs.views.iter();
+            let mut lab_uis = player.labs.views();
             lab_uis.find_map(|lab_ui| (lab_ui.node_details)(player, node_snapshot.as_ref()?))
         })
     });

@@ -13,13 +13,26 @@ use shardlab_ui::views::chart::Chart;
 
 #[component]
 pub fn TimeSeriesCharts(player: Player) -> impl IntoView {
-    let mut metrics: Vec<PlottedMetric> = Vec::new();
-    for metric in player.labs.views.iter().flat_map(|lab_ui| lab_ui.time_series_metrics) {
+    let metrics = Memo::new(move |_| {
+        // An edit can make another lab arrive.
+        player.text.track();
+        plotted_metrics(player.labs)
+    });
+    view! {
+        <For each=move || metrics.get() key=|metric| *metric
+            children=move |metric| metric_chart(player, metric) />
+    }
+}
+
+/// The metrics that any lab plots, without repeats.
+fn plotted_metrics(labs: &Labs) -> Vec<PlottedMetric> {
+    let mut metrics = Vec::new();
+    for metric in labs.views().flat_map(|lab_ui| lab_ui.time_series_metrics) {
         if !metrics.contains(metric) {
             metrics.push(*metric);
         }
     }
-    metrics.into_iter().map(|metric| metric_chart(player, metric)).collect_view()
+    metrics
 }
 
 fn metric_chart(player: Player, metric: PlottedMetric) -> AnyView {
@@ -38,7 +51,7 @@ fn has_values(plot: &Plot) -> bool {
 fn metric_plot(labs: &Labs, session: &Session, metric: PlottedMetric) -> Plot {
     let names: Vec<&str> = session.scenario().cluster_names().collect();
     let mut plot = Plot { title: metric.title.to_owned(), x_axis: TIME_AXIS, ..Plot::default() };
-    let owners = labs.views.iter().filter(|lab_ui| lab_ui.time_series_metrics.contains(&metric));
+    let owners = labs.views().filter(|lab_ui| lab_ui.time_series_metrics.contains(&metric));
     for cluster in owners.flat_map(|lab_ui| (lab_ui.clusters)(session)) {
         let subject = names.get(cluster).copied().filter(|_| names.len() > 1);
         let series_name = MetricView::qualified_name(metric.keyword, subject);

@@ -78,8 +78,10 @@ pub(super) fn Drawer(page: PageState) -> impl IntoView {
     // editor's cursor and undo history.
     let has_shown_program =
         Memo::new(move |has_shown: Option<&bool>| has_shown == Some(&true) || shows_program.get());
+    let program_lab = player
+        .watch_text(move |_| player.labs.views().position(|lab_ui| lab_ui.program_panel.is_some()));
     let program_panel = move || {
-        let panel = player.labs.views.iter().find_map(|lab_ui| lab_ui.program_panel);
+        let panel = player.labs.view(program_lab.get()?).program_panel;
         panel.map(|panel| untrack(|| panel(player)))
     };
     view! {
@@ -215,7 +217,7 @@ fn lab_panels(
         names.collect::<Vec<&'static str>>()
     });
     let find_panel = move |name: &'static str| {
-        player.labs.views.iter().copied().flat_map(panels_of).find(|panel| panel.name == name)
+        player.labs.views().flat_map(panels_of).find(|panel| panel.name == name)
     };
     let panel_view = move |panel: &'static Panel| {
         view! {

@@ -119,10 +119,10 @@ pub fn Builder(player: Player) -> impl IntoView {
         Memo::new(move |_| sections.read().iter().find(|section| section.id == id).cloned())
     };
     let used_labs = player.watch_text(move |session| {
-        Vec::from_iter(player.labs.views.iter().map(|lab| lab.is_used_by(session)))
+        Vec::from_iter(player.labs.views().map(|lab| lab.is_used_by(session)))
     });
     let lab_sections = move || {
-        let used = player.labs.views.iter().zip(used_labs.get()).filter(|(_, is_used)| *is_used);
+        let used = player.labs.views().zip(used_labs.get()).filter(|(_, is_used)| *is_used);
         used.filter_map(|(lab, _)| lab.builder).map(|view| untrack(|| view(player))).collect_view()
     };
     let autosave = use_context::<Autosave>();

@@ -16,8 +16,9 @@ mod stage;
 use leptos::prelude::*;
 use leptos::task::spawn_local;
 use shardlab_exercises::{Failure, Test};
+use shardlab_ui::lab::use_labs;
 use shardlab_ui::widgets::focus::focus;
-use shardlab_ui_program::{CodeErrors, quickjs};
+use shardlab_ui_program::{CodeErrors, STARTER_DECLARATION};
 
 use super::panels;
 use super::workbench::Workbench;
@@ -80,7 +81,8 @@ enum Origin {
 impl Runs {
     pub(super) fn new() -> Self {
         // Downloading the engine now makes the first run faster. That run reports any failure.
-        spawn_local(async { _ = quickjs::load().await });
+        let labs = use_labs();
+        spawn_local(async move { _ = labs.load_for(STARTER_DECLARATION).await });
         Self {
             choice: RwSignal::new(Choice::Test(0)),
             seed: RwSignal::new(1),

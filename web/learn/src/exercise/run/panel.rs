@@ -3,10 +3,11 @@
 use leptos::prelude::*;
 use shardlab_app::lab::stage::HaltNotice;
 use shardlab_app::pages::lab::open_player;
+use shardlab_app::panels::download::after_downloads;
 use shardlab_ui::lab::use_labs;
 use shardlab_ui::player::{Player, StageMode};
 use shardlab_ui::url::UrlState;
-use shardlab_ui_program::{CodeError, CodeErrors, quickjs};
+use shardlab_ui_program::{CodeError, CodeErrors};
 
 use super::outcome::{self, Outcome};
 use super::{Run, result, stage};
@@ -27,21 +28,18 @@ pub(in crate::exercise) fn view(bench: Workbench) -> AnyView {
     .into_any()
 }
 
-/// Waits for the JavaScript engine, without which the scenario would not parse.
+/// Waits for the program lab and its JavaScript engine, without which the scenario would not parse.
 fn open(bench: Workbench, run: Run) -> AnyView {
     let scenario = match run.scenario.clone() {
-        Ok(scenario) => scenario,
+        Ok(scenario) => StoredValue::new(scenario),
         Err(reason) => return cannot_run(reason),
     };
-    let engine = LocalResource::new(quickjs::load);
-    let content = move || match engine.get() {
-        None => view! { <p class="learn-held">"Loading the JavaScript engine …"</p> }.into_any(),
-        Some(Ok(())) => untrack(|| simulation(bench, &run, &scenario)),
-        Some(Err(reason)) => cannot_run(format!(
-            "The JavaScript engine could not be loaded. {reason} Press Run to try again."
-        )),
-    };
-    content.into_any()
+    let labs = use_labs();
+    after_downloads(
+        move || labs.missing_download(&scenario.read_value()),
+        |status| view! { <div class="learn-held">{status}</div> }.into_any(),
+        move || simulation(bench, &run, &scenario.get_value()),
+    )
 }
 
 fn cannot_run(reason: String) -> AnyView {

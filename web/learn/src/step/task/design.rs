@@ -158,7 +158,7 @@ fn count_row(form: Form, resource: Resource, [least, most]: [u16; 2]) -> AnyView
 
 fn part_forms(form: Form) -> Option<AnyView> {
     let offers = &form.control.parts;
-    let render = form.player.labs.views.iter().find_map(|lab| lab.part_forms)?;
+    let render = form.player.labs.views().find_map(|lab| lab.part_forms)?;
     let draft = PartDraft {
         text: Memo::new(move |_| form.design.read().text()),
         offers: StoredValue::new(offers.iter().map(|offer| offer.start.clone()).collect()),

@@ -1,0 +1,152 @@
+//! The parts of the page that load on demand: what a link downloads, and what it shows meanwhile.
+//!
+//! Only a *split* build, which is a release build, has these parts as files. The splitter names a
+//! part's own file `split_<part>.wasm`, and the files that several parts share `chunk_<n>.wasm`.
+
+use shardlab::session::encode_link;
+
+use super::lab::{self, LabPage};
+use super::{RING_SCENARIO, TestContext, ensure};
+use crate::static_server::{GO_OFFLINE, GO_ONLINE};
+
+const DOWNLOAD: &str = "[data-role=download]";
+const RETRY: &str = "[data-role=retry-download]";
+const RAFT_EXAMPLE: &str = "#gallery=raft-election";
+const RAFT_PICTURE: &str = "#stage [data-role=majority]";
+
+/// The names of the parts whose own files the page has requested, sorted.
+const LOADED_PARTS: &str = r"return performance.getEntriesByType('resource')
+    .flatMap(entry => entry.name.match(/split_(\w+)\.wasm$/)?.[1] ?? []).sort()";
+
+/// Whether the page under test is split. If not, this notes that the flow is skipped.
+fn is_split(ctx: &mut TestContext<'_>) -> Result<bool, String> {
+    ctx.open("#planner")?;
+    let lists_parts = "return (await (await fetch('./offline.js')).text()).includes('/split_')";
+    let is_split = ctx.window.run_async(lists_parts, &[])? == true;
+    if !is_split {
+        ctx.notes.push("skipped: this build is not split".to_owned());
+    }
+    Ok(is_split)
+}
+
+pub(super) fn link_loads_only_its_lab(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    if !is_split(ctx)? {
+        return Ok(());
+    }
+    let ring_link = format!("#{}", encode_link(RING_SCENARIO));
+    let cases: [(&str, &str, &[&str]); 7] = [
+        (RAFT_EXAMPLE, RAFT_PICTURE, &["raft"]),
+        (&ring_link, "#stage [data-node]", &["ring"]),
+        ("#gallery=sql-joins", "#stage .sheet", &["sql"]),
+        ("#new", ".preset", &[]),
+        ("#advisor", ".advisor", &["advisor_page"]),
+        ("#learn", "#learn-heading", &["course"]),
+        ("#learn/lessons/leader-election", ".learn-step", &["course", "raft"]),
+    ];
+    for (link, landmark, expected) in cases {
+        ctx.open(link)?;
+        ctx.window.find(landmark)?;
+        let loaded = ctx.window.run(LOADED_PARTS, &[])?;
+        ensure(loaded == serde_json::json!(expected), format!("{link} has loaded {loaded}"))?;
+    }
+    Ok(())
+}
+
+pub(super) fn link_shows_its_preview_while_loading(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    // The static page shows the preview first, and the application keeps it until the lab arrives.
+    let slow_files =
+        if is_split(ctx)? { &["_bg.wasm", "split_raft.wasm"][..] } else { &["_bg.wasm"] };
+    for file in slow_files {
+        ctx.open_with_fault("stalled", file, RAFT_EXAMPLE)?;
+        if *file != "_bg.wasm" {
+            ctx.window.find(DOWNLOAD)?;
+        }
+        let is_shown = "document.querySelector('.shell-preview .picture')?.getBoundingClientRect().width > 100";
+        ctx.window.wait_until(is_shown).map_err(|error| format!("{file}: {error}"))?;
+        ctx.window.find(RAFT_PICTURE)?;
+        ensure(ctx.window.find_all(".shell-preview")?.is_empty(), "the preview has stayed")?;
+    }
+    Ok(())
+}
+
+pub(super) fn start_page_shows_without_the_sql_engine(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    if !is_split(ctx)? {
+        return Ok(());
+    }
+    ctx.open_with_fault("missing", "split_sql.wasm", "")?;
+    // The gallery is listed and the still stays, but the still does not come to life.
+    ctx.window.find(".card")?;
+    ctx.window.find(".hero-still .picture-node")?;
+    ctx.window.find(RETRY)?;
+    // The other labs do not depend on the missing one.
+    ctx.window.click(".hero-questions a[href*='reads-lease-drift']")?;
+    LabPage { ctx }.wait_until_open()
+}
+
+pub(super) fn failed_download_is_retried(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    if !is_split(ctx)? {
+        return Ok(());
+    }
+    for (fault, expected) in
+        [("truncated", "incomplete or damaged"), ("missing", "reload the page")]
+    {
+        ctx.open_with_fault(fault, "split_raft.wasm", RAFT_EXAMPLE)?;
+        LabPage { ctx }.wait_for_text(DOWNLOAD, expected)?;
+    }
+    // The connection fails once the page has started, and is back before the user presses Retry.
+    ctx.open("#planner")?;
+    set_connection(ctx, GO_OFFLINE)?;
+    ctx.window.run(
+        "window.isSameDocument = true; location.hash = arguments[0]",
+        &[RAFT_EXAMPLE.into()],
+    )?;
+    let failed = LabPage { ctx }.wait_for_text(DOWNLOAD, "The Raft lab could not be loaded");
+    set_connection(ctx, GO_ONLINE)?;
+    failed?;
+    ctx.window.click(RETRY)?;
+    ctx.window.find(RAFT_PICTURE)?;
+    ctx.window.wait_until("window.isSameDocument")
+}
+
+pub(super) fn link_opens_offline_afterwards(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    ctx.open(RAFT_EXAMPLE)?;
+    if ctx.window.run("return 'serviceWorker' in navigator", &[])? == false {
+        ctx.notes.push("this engine has no service workers".to_owned());
+        return Ok(());
+    }
+    ctx.window.wait_until("document.documentElement.dataset.offline === 'used'")?;
+    let saved = "const files = [];
+        for (const name of await caches.keys()) files.push(...await (await caches.open(name)).keys());
+        return files.map(request => request.url).filter(url => /split_sql|quickjs/.test(url))";
+    let unneeded = ctx.window.run_async(saved, &[])?;
+    ensure(unneeded == serde_json::json!([]), format!("a link to Raft has saved {unneeded}"))?;
+    set_connection(ctx, GO_OFFLINE)?;
+    let reopened = ctx.reopen(RAFT_EXAMPLE).and_then(|()| ctx.window.find(RAFT_PICTURE));
+    set_connection(ctx, GO_ONLINE)?;
+    reopened.map(drop)
+}
+
+/// A lab that arrives after the page has been built must still get its drawing and its panels.
+pub(super) fn edit_brings_in_another_lab(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = lab::open(ctx, RING_SCENARIO)?;
+    let cases = [
+        ("raft 3 nodes\nend 2s", RAFT_PICTURE),
+        ("table users: id 8B, name 40B", "#stage .sheet"),
+        ("quorum 5 nodes, 3 replicas\nend 2s", "#stage [data-node=n5]"),
+    ];
+    for (text, landmark) in cases {
+        lab.set_text(text)?;
+        lab.ctx.window.find(landmark).map_err(|error| format!("{text}: {error}"))?;
+        lab.ctx.window.wait_until("!document.querySelector('.editor-problem, .stage-download')")?;
+    }
+    Ok(())
+}
+
+/// `control` is the server's path that cuts or restores the connection.
+fn set_connection(ctx: &TestContext<'_>, control: &str) -> Result<(), String> {
+    ctx.window.run_async("await fetch(arguments[0])", &[ctx.host_url(control).into()]).map(drop)
+}

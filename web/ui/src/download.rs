@@ -1,0 +1,41 @@
+//! The interface of a file that the page fetches only when it is needed, such as a lab.
+
+use std::pin::Pin;
+
+use shardlab_layout::wording::capitalize;
+
+/// A handle to one such file. Each thread loads its own copy.
+#[derive(Clone, Copy)]
+pub struct Download {
+    /// Completes the sentence "Loading …".
+    pub name: &'static str,
+    pub is_loaded: fn() -> bool,
+    /// May be called again, both during a download and after a failed one.
+    pub load: fn() -> PendingDownload,
+}
+
+impl PartialEq for Download {
+    fn eq(&self, other: &Self) -> bool {
+        self.name == other.name
+    }
+}
+
+/// Resolves once the file is ready for use, or to a sentence that says why it is not.
+pub type PendingDownload = Pin<Box<dyn Future<Output = Result<(), String>>>>;
+
+impl Download {
+    /// This download, unless it has completed.
+    #[must_use]
+    pub fn if_missing(self) -> Option<Self> {
+        (!(self.is_loaded)()).then_some(self)
+    }
+
+    /// Loads the file.
+    ///
+    /// # Errors
+    /// Sentences for the user that name the file and the cause.
+    pub async fn run(self) -> Result<(), String> {
+        let explain = |cause| format!("{} could not be loaded. {cause}", capitalize(self.name));
+        (self.load)().await.map_err(explain)
+    }
+}
