@@ -14,7 +14,7 @@ const NETWORK_TIMEOUT_MS = 4000;
 const absolute = (file) => new URL(file, location).href;
 const OWN_URLS = new Set(FILES.map(absolute));
 
-/** Adds the files that the cache lacks. Their names contain a content hash, so any cached copy is valid. */
+/** Adds the files that the cache lacks. */
 const addMissing = async (cache, files) => {
   const cached = new Set((await cache.keys()).map((request) => request.url));
   const missing = new Set(files.map(absolute).filter((url) => OWN_URLS.has(url) && !cached.has(url)));
@@ -78,12 +78,13 @@ const networkFirst = async (request) => {
 /** Prefers the cache, unless the page is retrying a download, and keeps what it fetches. */
 const cacheFirst = async (event) => {
   const { request } = event;
-  const cached = await caches.match(request);
+  // Any other URL may belong to the previous build, which a tab that is still open needs.
+  const cache = await caches.open(CACHE_NAME);
+  const cached = OWN_URLS.has(request.url) ? await cache.match(request) : await caches.match(request);
   if (cached && request.cache !== "reload") return cached;
   const response = await fetch(request).catch((error) => cached ?? Promise.reject(error));
   if (response.ok && OWN_URLS.has(request.url)) {
-    const copy = response.clone();
-    event.waitUntil(caches.open(CACHE_NAME).then((cache) => cache.put(request.url, copy)));
+    event.waitUntil(cache.put(request.url, response.clone()));
   }
   return response;
 };
@@ -93,9 +94,7 @@ onfetch = (event) => {
   const { pathname } = new URL(request.url);
   const scopePath = new URL(registration.scope).pathname;
   if (request.method !== "GET" || !request.url.startsWith(registration.scope)) return;
-  if (request.mode === "navigate") {
-    if (pathname === scopePath || pathname === `${scopePath}index.html`) event.respondWith(networkFirst(request));
-    return;
-  }
-  event.respondWith(cacheFirst(event));
+  const isPage = pathname === scopePath || pathname === `${scopePath}index.html`;
+  if (request.mode === "navigate" && isPage) event.respondWith(networkFirst(request));
+  else if (OWN_URLS.has(request.url) || request.mode !== "navigate") event.respondWith(cacheFirst(event));
 };

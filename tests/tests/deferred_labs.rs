@@ -58,6 +58,8 @@ fn assert_parses_alike(text: &str) {
     let loaded = load_for(text);
     let [partial, complete] = [DEFERRED, LABS].map(|labs| parse(labs, text));
     assert_eq!(partial.diagnostics, complete.diagnostics, "with {loaded}:\n{text}");
+    // A nemesis drops a generated statement that does not parse, without a diagnostic.
+    assert_eq!(partial.scenario.statements.len(), complete.scenario.statements.len(), "{text}");
     // Invariants are looked up only once the scenario runs.
     let expect_lines = text.lines().filter(|line| line.starts_with("expect"));
     let words = expect_lines.flat_map(|line| line.split([' ', '(']));

@@ -24,7 +24,7 @@ pub fn bench_session(text: &str, events: u32) -> f64 {
 /// Runs four queries over a table of a million orders. Returns each best time in milliseconds.
 #[wasm_bindgen]
 pub async fn bench_sql(rounds: u32) -> Result<Vec<f64>, String> {
-    Ok(load_from!(sqll, fn(u32) -> Vec<f64>, time_sql).await?(rounds))
+    Ok(load_from!(sql, fn(u32) -> Vec<f64>, time_sql).await?(rounds))
 }
 
 fn time_sql(rounds: u32) -> Vec<f64> {
@@ -80,7 +80,7 @@ pub fn heap_bytes() -> usize {
 /// Discards the page's run, and returns the bytes that its SQL tables held, or zero without a run.
 #[wasm_bindgen]
 pub async fn take_table_bytes() -> Result<usize, String> {
-    let measure = load_from!(sqll, fn(Session) -> usize, table_bytes).await?;
+    let measure = load_from!(sql, fn(Session) -> usize, table_bytes).await?;
     Ok(memory::take_measured_session().map_or(0, measure))
 }
 

@@ -30,7 +30,7 @@ pub fn sweep(text: &JsValue, from: f64, to: f64) -> Result<JsValue, JsValue> {
 #[wasm_bindgen(js_name = loadQuickJs)]
 pub async fn load_quickjs(source: JsValue) -> Result<(), JsValue> {
     type Load = fn(JsValue) -> Pending<Result<(), JsValue>>;
-    let load = load_from!(prog, Load, |source| Box::pin(shardlab_js_api::load_quickjs(source)));
+    let load = load_from!(program, Load, |source| Box::pin(shardlab_js_api::load_quickjs(source)));
     load.await?(source).await
 }
 

@@ -43,17 +43,19 @@ macro_rules! lab {
     };
 }
 
-lab!(PLACEMENT, "the placement lab", engine: placement, views: shardlab_ui_placement, part: plac);
+// The splitter writes a file for every set of parts that share code, so the number of requests grows
+// quickly with the number of parts. Related labs therefore share one.
+lab!(PLACEMENT, "the placement lab", engine: placement, views: shardlab_ui_placement, part: placement);
 lab!(RING, "the hash ring lab", engine: ring, views: shardlab_ui_ring, part: ring);
-lab!(QUORUM, "the quorum lab", engine: quorum, views: shardlab_ui_quorum, part: quor);
+lab!(QUORUM, "the quorum lab", engine: quorum, views: shardlab_ui_quorum, part: replication);
 lab!(RAFT, "the Raft lab", engine: raft, views: shardlab_ui_raft, part: raft);
-lab!(IDS, "the ID generator lab", engine: ids, views: shardlab_ui_ids, part: idss);
-lab!(TRANSACTIONS, "the isolation lab", engine: transactions, views: shardlab_ui_transactions, part: tran);
-lab!(STORAGE, "the storage engine lab", engine: storage, views: shardlab_ui_storage, part: stor);
-lab!(SQL, "the SQL engine", engine: sql, views: shardlab_ui_sql, part: sqll);
-lab!(SHARDS, "the sharded store lab", engine: shards, views: shardlab_ui_shards, part: shar);
-lab!(COMMIT, "the atomic commit lab", engine: commit, views: shardlab_ui_commit, part: comm);
-lab!(PROGRAM, "the program lab", engine: program, views: shardlab_ui_program, part: prog);
+lab!(IDS, "the ID generator lab", engine: ids, views: shardlab_ui_ids, part: placement);
+lab!(TRANSACTIONS, "the isolation lab", engine: transactions, views: shardlab_ui_transactions, part: transactions);
+lab!(STORAGE, "the storage engine lab", engine: storage, views: shardlab_ui_storage, part: transactions);
+lab!(SQL, "the SQL engine", engine: sql, views: shardlab_ui_sql, part: sql);
+lab!(SHARDS, "the sharded store lab", engine: shards, views: shardlab_ui_shards, part: replication);
+lab!(COMMIT, "the atomic commit lab", engine: commit, views: shardlab_ui_commit, part: transactions);
+lab!(PROGRAM, "the program lab", engine: program, views: shardlab_ui_program, part: program);
 
 /// All labs. Their drawing layers and panels appear in the order of `entries`.
 pub static LABS: Labs = Labs {
@@ -101,8 +103,8 @@ macro_rules! page {
     };
 }
 
-page!(LEARN_PAGE, "the course", view: shardlab_learn::page, part: cour);
-page!(ADVISOR_PAGE, "the advisor", view: shardlab_advisor_page::page, part: advp);
+page!(LEARN_PAGE, "the course", view: shardlab_learn::page, part: course);
+page!(ADVISOR_PAGE, "the advisor", view: shardlab_advisor_page::page, part: advisor_page);
 
 /// Loads all labs. JavaScript must await this before it runs a scenario that the page has not opened.
 ///
@@ -114,7 +116,7 @@ pub async fn load_labs() -> Result<(), JsError> {
         lab.download.run().await.map_err(|reason| JsError::new(&reason))?;
     }
     // A scenario with a program then says that it lacks QuickJS, and how to load that.
-    crate::parts::load_from!(prog, (), shardlab_web_quickjs::install())
+    crate::parts::load_from!(program, (), shardlab_web_quickjs::install())
         .await
         .map_err(|reason| JsError::new(&reason))
 }

@@ -41,7 +41,7 @@ pub(super) fn link_loads_only_its_lab(ctx: &mut TestContext<'_>) -> Result<(), S
         ("#new", ".preset", &[]),
         ("#advisor", ".advisor", &["advisor_page"]),
         ("#learn", "#learn-heading", &["course"]),
-        ("#learn/lessons/leader-election", ".learn-step", &["course", "raft"]),
+        ("#learn/lessons/leader-election", ".story", &["course", "raft"]),
     ];
     for (link, landmark, expected) in cases {
         ctx.open(link)?;
@@ -135,7 +135,7 @@ pub(super) fn edit_brings_in_another_lab(ctx: &mut TestContext<'_>) -> Result<()
     let lab = lab::open(ctx, RING_SCENARIO)?;
     let cases = [
         ("raft 3 nodes\nend 2s", RAFT_PICTURE),
-        ("table users: id 8B, name 40B", "#stage .sheet"),
+        ("table users: id 8B, name 40B, 1000 rows", "#stage .sheet"),
         ("quorum 5 nodes, 3 replicas\nend 2s", "#stage [data-node=n5]"),
     ];
     for (text, landmark) in cases {

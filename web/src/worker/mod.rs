@@ -89,15 +89,15 @@ async fn run_request(request: Request) -> Result<(), String> {
         Request::LoadTest(job) => run_in!(jobs, job: LoadTestJob => load_test::run(job).await),
         Request::History(job) => run_in!(jobs, job: HistoryJob => history::run(job).await),
         Request::HistorySelection(job) => run_in!(jobs, job: Selection => history::select(&job)),
-        Request::Compare(job) => run_in!(plac, job: CompareJob => compare::run(job)),
-        Request::DryRun(job) => run_in!(sqll, job: DryRunJob => dry_run::run(job)),
-        Request::Advise(job) => run_in!(advi, job: Encoded => advisor::run(job.decode()).await),
+        Request::Compare(job) => run_in!(placement, job: CompareJob => compare::run(job)),
+        Request::DryRun(job) => run_in!(sql, job: DryRunJob => dry_run::run(job)),
+        Request::Advise(job) => run_in!(advisor, job: Encoded => advisor::run(job.decode()).await),
         Request::ShareAdvice(job) => {
-            run_in!(advi, job: Encoded => advisor::share::run(&job.decode()));
+            run_in!(advisor, job: Encoded => advisor::share::run(&job.decode()));
         }
-        Request::Grade(job) => run_in!(cour, job: GradeJob => grade::run(job).await),
+        Request::Grade(job) => run_in!(course, job: GradeJob => grade::run(job).await),
         Request::GradeProgram(job) => {
-            run_in!(cour, job: Encoded => grade::run_program(job.decode()).await);
+            run_in!(course, job: Encoded => grade::run_program(job.decode()).await);
         }
     }
     Ok(())

@@ -254,7 +254,11 @@ fn parse_statement(
 }
 
 /// Parses the timing clause. `after` is relative to `last`, the timing of the previous statement.
-fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> ParseResult<When> {
+pub(super) fn parse_when(
+    labs: Registry,
+    reader: &mut Reader<'_, '_>,
+    last: &When,
+) -> ParseResult<When> {
     match reader.peek_text() {
         "at" => {
             reader.next_token();
@@ -344,7 +348,7 @@ fn parse_trigger(labs: Registry, reader: &mut Reader<'_, '_>) -> ParseResult<Whe
 }
 
 /// Reads the `name:` prefix that addresses a command to a client, session or cluster.
-fn parse_subject(reader: &mut Reader<'_, '_>) -> Option<String> {
+pub(super) fn parse_subject(reader: &mut Reader<'_, '_>) -> Option<String> {
     let first = reader.peek().filter(|token| token.kind == TokenKind::Word)?;
     if reader.peek_second()?.raw != ":" {
         return None;

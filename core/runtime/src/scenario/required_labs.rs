@@ -6,14 +6,14 @@
 //! `lease` in `get x by lease` for the sharded store too.
 //!
 //! Invariant: once the required labs are loaded, a scenario parses and runs exactly as it does with
-//! all labs. Naming a lab too many only costs a download, so a word counts wherever it could be a
-//! keyword.
+//! all labs.
 
 use super::aliases;
-use super::parse::{DeclaredCluster, declared_clusters, is_addressed};
+use super::ast::When;
+use super::parse::{DeclaredCluster, declared_clusters, is_addressed, parse_subject, parse_when};
 use crate::lab::{Registration, Registry};
 use alloc::vec::Vec;
-use shardlab_base::text::{Line, Token, contains_keyword, tokenize};
+use shardlab_base::text::{Line, Reader, contains_keyword, tokenize};
 
 /// The labs whose code is needed to open the scenario `text`, in the order of the registry.
 #[must_use]
@@ -33,29 +33,27 @@ fn labs_of_line(
     if let Some(lab) = labs.declared_by(first.raw).or_else(|| declaration_owner(labs, first.raw)) {
         return Vec::from([lab]);
     }
-    match first.raw {
-        "tags" => Vec::new(),
-        "expect" => rest.iter().filter_map(|token| invariant_owner(labs, token.raw)).collect(),
-        _ => {
-            let owner = |index| keyword_owner(labs, declared, &line.tokens[..=index]);
-            (0..line.tokens.len()).filter_map(owner).collect()
-        }
+    if first.raw == "expect" {
+        return rest.iter().filter_map(|token| invariant_owner(labs, token.raw)).collect();
     }
+    let modes = line.tokens.windows(2).filter(|pair| pair[0].raw == "by");
+    let mode_owners = modes.filter_map(|pair| labs.mode_owner(pair[1].raw));
+    command_owner(labs, declared, line).into_iter().chain(mode_owners).collect()
 }
 
-/// The lab that would parse the last of `tokens` as a command or as an operation mode.
-fn keyword_owner(
+/// The lab that would parse the line's command, which follows any timing clause and subject.
+fn command_owner(
     labs: Registry,
     declared: &[DeclaredCluster<'_>],
-    tokens: &[Token<'_>],
+    line: &Line<'_>,
 ) -> Option<&'static Registration> {
-    let (word, preceding) = tokens.split_last()?;
-    let subject = match preceding {
-        [.., by] if by.raw == "by" => return labs.mode_owner(word.raw),
-        [.., subject, colon] if colon.raw == ":" => Some(subject.raw),
-        _ => None,
-    };
-    let (lab, _) = labs.command_owner(word.raw, |lab| is_addressed(declared, subject, lab))?;
+    // The real parse reports any errors later.
+    let mut diagnostics = Vec::new();
+    let mut reader = Reader::new(line, &mut diagnostics);
+    parse_when(labs, &mut reader, &When::Start).ok()?;
+    let subject = parse_subject(&mut reader);
+    let is_addressed = |lab: &Registration| is_addressed(declared, subject.as_deref(), lab);
+    let (lab, _) = labs.command_owner(reader.peek_text(), is_addressed)?;
     Some(lab)
 }
 
