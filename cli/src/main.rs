@@ -7,7 +7,8 @@ use std::error::Error;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{CommandFactory, Parser};
+use clap_complete::Shell;
 use include_dir::{Dir, include_dir};
 use shardlab_advisor_cli::{advise, verify};
 use shardlab_cli::placement::{compare, rebalance};
@@ -117,6 +118,13 @@ enum Command {
     /// not recover, and with 2 if a node fails.
     #[command(alias = "route")]
     Maelstrom(maelstrom::MaelstromArgs),
+    /// Print the script with which a shell completes subcommands and options.
+    ///
+    /// For example, add `eval "$(shardlab completions bash)"` to ~/.bashrc.
+    Completions {
+        /// The shell that will read the script.
+        shell: Shell,
+    },
 }
 
 /// Returns the exit status of a command that was able to run.
@@ -141,8 +149,17 @@ fn execute(command: Command) -> Result<ExitCode, Box<dyn Error>> {
         Command::Workload(args) => workload::workload(&args)?,
         Command::Conformance(command) => command.run()?,
         Command::Maelstrom(args) => maelstrom::run(&args)?,
+        Command::Completions { shell } => print_completions(shell),
     };
     Ok(if has_passed { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+fn print_completions(shell: Shell) -> bool {
+    // The generator would panic on a closed pipe, in a way that `exit_on_broken_pipe` cannot detect.
+    let mut script = Vec::new();
+    clap_complete::generate(shell, &mut Command::command(), "shardlab", &mut script);
+    print!("{}", String::from_utf8_lossy(&script));
+    true
 }
 
 /// `println!` panics when a reader such as `head` closes the pipe; exit quietly instead. The

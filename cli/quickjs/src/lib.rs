@@ -4,7 +4,8 @@
 //! module on Wasmtime, so a program behaves identically in all of them.
 //!
 //! The module is not part of the repository. `cargo xtask quickjs` downloads and prepares it, and
-//! this crate reads it when a scenario first needs it. Everything else works without it.
+//! a release's archive has it next to the binary. This crate reads it when a scenario first needs
+//! it. Everything else works without it.
 
 mod host;
 
@@ -39,15 +40,16 @@ pub fn engine() -> Result<Rc<Engine>, String> {
 
 fn load() -> Result<host::Module, String> {
     let path = module_path().ok_or(
-        "programs need QuickJS, which is not installed: run `cargo xtask quickjs` in a checkout of \
-         Shardlab",
+        "programs need QuickJS, which is not installed: keep the release's `quickjs.wasm` in the \
+         directory of this binary, or run `cargo xtask quickjs` in a checkout of Shardlab",
     )?;
     let in_file = |error: String| format!("cannot load QuickJS from {}: {error}", path.display());
     let bytes = fs::read(&path).map_err(|error| in_file(error.to_string()))?;
     host::Module::compile(&bytes).map_err(|error| in_file(error.to_string()))
 }
 
-/// The checkout's own module comes before the installed one, which another version may have built.
+/// A module that belongs to this binary comes before the one in the tool directory, which another
+/// version may have built.
 fn module_path() -> Option<PathBuf> {
     if let Some(path) = env::var_os("SHARDLAB_QUICKJS") {
         return Some(path.into());
@@ -55,7 +57,17 @@ fn module_path() -> Option<PathBuf> {
     let in_checkout =
         PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../target/xtask/quickjs.wasm");
     let installed = tool_dir().map(|dir| dir.join(INSTALLED_FILE));
-    [in_checkout].into_iter().chain(installed).find(|path| path.is_file())
+    [next_to_binary(), Some(in_checkout), installed]
+        .into_iter()
+        .flatten()
+        .find(|path| path.is_file())
+}
+
+/// Where a release's archive has the module. The binary is usually started through a symbolic link
+/// on `PATH`, which macOS does not resolve for us.
+fn next_to_binary() -> Option<PathBuf> {
+    let binary = env::current_exe().and_then(fs::canonicalize).ok()?;
+    Some(binary.with_file_name("quickjs.wasm"))
 }
 
 /// The directory into which the xtask installs its tools.

@@ -13,7 +13,7 @@ use shardlab_exercises::{
 use super::ExerciseError;
 use crate::error::format_chain;
 use crate::scenario::diagnostic::{Severity, SourceDiagnostic};
-use crate::terminal::format_table;
+use crate::terminal::{format_table, printable};
 
 /// The grade of one file, with what is needed to present it.
 pub(super) struct Report<'r> {
@@ -36,7 +36,7 @@ impl Report<'_> {
             Grade::Failed(failure) => self.describe_failure(failure),
         };
         // A student's program must not be able to send escape sequences to the teacher's terminal.
-        text.replace(|character: char| character.is_control() && character != '\n', " ")
+        printable(&text)
     }
 
     fn describe_pass(&self, measurements: &[Measurement], reference: &[Measurement]) -> String {

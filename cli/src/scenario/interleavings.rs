@@ -19,6 +19,7 @@ use shardlab::session::{Limits, Session};
 
 use super::ScenarioError;
 use super::diagnostic::Severity;
+use super::load::ensure_plain_text;
 use super::report::{open_validated, render_diagnostics};
 use crate::fs;
 use crate::terminal::format_table;
@@ -99,10 +100,10 @@ pub fn explore(text: &str, limit: u64) -> Result<InterleavingReport, ScenarioErr
 
 /// Prints the outcome counts. Returns `Ok(true)`, meaning success, even if there are anomalies.
 pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
-    let source = fs::read(&args.file)?;
+    let (file, source) = (args.file.display().to_string(), fs::read(&args.file)?);
+    ensure_plain_text(&file, &source)?;
     let report = explore(&source, args.limit).map_err(|error| {
         // A mistake in the scenario is better explained by its diagnostics, which name the line.
-        let file = args.file.display().to_string();
         match open_validated(&file, &source) {
             Err(invalid @ ScenarioError::Invalid { .. }) => invalid,
             Ok(session)

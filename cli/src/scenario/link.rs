@@ -8,6 +8,7 @@ use shardlab::scenario::link::{decode_link, encode_link};
 use shardlab::scenario::parse::MAX_SOURCE_BYTES;
 
 use crate::fs;
+use crate::terminal::{ControlCharacterError, ensure_printable};
 
 /// A link could not be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
@@ -18,6 +19,8 @@ pub enum LinkError {
     TooLong(usize),
     #[error("invalid link: {}", .0.message)]
     Decode(shardlab::scenario::link::LinkError),
+    #[error("the link's scenario is not plain text")]
+    NotPlainText(#[from] ControlCharacterError),
 }
 
 /// Arguments of `shardlab link`.
@@ -36,7 +39,9 @@ pub struct LinkArgs {
 /// Prints the link or the decoded scenario.
 pub fn link(args: &LinkArgs) -> Result<bool, LinkError> {
     if let Some(url) = &args.decode {
-        print!("{}", decode_url(url)?);
+        let text = decode_url(url)?;
+        ensure_printable(&text)?;
+        print!("{text}");
         return Ok(true);
     }
     let text = fs::read(args.file.as_deref().unwrap_or(Path::new("-")))?;

@@ -2,8 +2,11 @@
 //!
 //! The engine cannot read files. A scenario is therefore opened once to learn which files it names,
 //! and then again with their contents.
+//!
+//! A scenario may come from a stranger's link, and its keys appear in traces and reports. It can
+//! therefore name only files in or below its own directory.
 
-use std::path::Path;
+use std::path::{Component, Path};
 use std::rc::Rc;
 
 use shardlab::LABS;
@@ -11,9 +14,11 @@ use shardlab::session::Session;
 use shardlab::session::key_source::Files;
 
 use super::ScenarioError;
+use crate::terminal;
 
 /// Opens a simulation session, resolving key files relative to `scenario_path`.
 pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
+    ensure_plain_text(scenario_path, text)?;
     let session = Session::open(LABS, text);
     let missing = session.missing_files();
     if missing.is_empty() {
@@ -21,6 +26,10 @@ pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
     }
     let mut files = Files::new();
     for name in missing {
+        if !stays_in_directory(Path::new(&name)) {
+            let file = scenario_path.into();
+            return Err(ScenarioError::KeyFileOutsideDirectory { file, key_file: name });
+        }
         let folder = Path::new(scenario_path).parent().unwrap_or_else(|| Path::new(""));
         let path = folder.join(&name);
         let bytes = std::fs::read(&path)
@@ -37,6 +46,17 @@ pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
         }),
         None => Ok(session),
     }
+}
+
+/// Refuses control characters, because diagnostics and reports quote the scenario on a terminal.
+pub(super) fn ensure_plain_text(file: &str, text: &str) -> Result<(), ScenarioError> {
+    terminal::ensure_printable(text)
+        .map_err(|source| ScenarioError::NotPlainText { file: file.into(), source })
+}
+
+/// Symbolic links are followed, since only the user can have created one.
+fn stays_in_directory(path: &Path) -> bool {
+    path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ pub mod run;
 pub mod vary;
 
 use crate::fs;
+use crate::terminal::ControlCharacterError;
 
 /// A scenario could not be run.
 #[derive(Debug, thiserror::Error)]
@@ -23,6 +24,10 @@ pub enum ScenarioError {
     Invalid { diagnostics: String },
     #[error("{file}: nothing to run: expected a cluster, such as `ring 4 nodes`")]
     NoCluster { file: String },
+    #[error("{file} is not plain text")]
+    NotPlainText { file: String, source: ControlCharacterError },
+    #[error("{file}: cannot load keys from {key_file}, which is outside the scenario's directory")]
+    KeyFileOutsideDirectory { file: String, key_file: String },
     #[error("{file}: cannot load keys")]
     KeyFile { file: String, source: fs::FileError },
     #[error("{file}: {key_file} has no keys in column `{column}`")]

@@ -210,7 +210,7 @@ impl RunReport {
              {hash:016x}",
             self.seed
         );
-        text
+        terminal::printable(&text)
     }
 
     /// The report for `--json`. A sweep stores this for each seed.

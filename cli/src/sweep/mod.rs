@@ -118,7 +118,7 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
     bar.finish_and_clear();
     let summary = SweepSummary::from_lines(lines.iter().map(String::as_str))?;
     if !args.json {
-        print!("{}", summary.render_counts());
+        print!("{}", terminal::printable(&summary.render_counts()));
         print_reproducers(&session, &summary, args);
     }
     Ok(summary.all_recorded_passed())

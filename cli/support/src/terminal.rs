@@ -9,6 +9,32 @@ use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
 /// `format!` panics on a width above 65,535.
 pub const MAX_COLUMN_WIDTH: usize = 1_000;
 
+/// A text contains a character that a terminal would obey instead of showing it.
+#[derive(Debug, thiserror::Error)]
+#[error("line {line} has the control character U+{:04X}", u32::from(*character))]
+pub struct ControlCharacterError {
+    line: usize,
+    character: char,
+}
+
+/// Checks that a stranger's text can be printed as it is. An escape sequence or a lone carriage
+/// return could hide a part of the output, and some terminals let one write to the clipboard.
+pub fn ensure_printable(text: &str) -> Result<(), ControlCharacterError> {
+    for (line, content) in (1..).zip(text.lines()) {
+        let is_unsafe = |character: &char| character.is_control() && *character != '\t';
+        if let Some(character) = content.chars().find(is_unsafe) {
+            return Err(ControlCharacterError { line, character });
+        }
+    }
+    Ok(())
+}
+
+/// Replaces the control characters other than line feeds, for output that untrusted code computed.
+#[must_use]
+pub fn printable(text: &str) -> String {
+    text.replace(|character: char| character.is_control() && character != '\n', " ")
+}
+
 /// A spinner with a label; silent where standard error is not a terminal.
 #[must_use]
 pub fn spinner(label: &str) -> ProgressBar {

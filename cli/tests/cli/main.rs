@@ -5,6 +5,7 @@ mod deploy;
 mod errors;
 mod exercise;
 mod histories;
+mod installation;
 mod isolation;
 mod long_runs;
 mod maelstrom;
@@ -12,6 +13,7 @@ mod plan;
 mod raft_tests;
 mod record;
 mod reference;
+mod security;
 mod vectors;
 
 use std::path::Path;

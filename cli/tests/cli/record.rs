@@ -30,6 +30,7 @@ fn record_one_call(command: &mut Command, listener: &TcpListener) -> Child {
     let mut proxy = command.spawn().unwrap();
     let banner = BufReader::new(proxy.stderr.as_mut().unwrap()).lines().next().unwrap().unwrap();
     let address = banner.split(' ').find_map(|word| word.strip_prefix("postgresql://")).unwrap();
+    assert!(address.starts_with("127.0.0.1:"), "the proxy must listen only on loopback: {banner}");
     let _probe = listener.accept().unwrap();
     let mut client = TcpStream::connect(address).unwrap();
     client.write_all(b"\0\0\0\x09\0\x03\0\0\0").unwrap();
@@ -64,6 +65,18 @@ fn a_recording_survives_a_crash_and_is_not_overwritten() {
     let advice = shardlab(directory.path(), args).output().unwrap();
     let report: serde_json::Value = serde_json::from_slice(&advice.stdout).unwrap();
     assert_eq!(report["tables"][0]["key"][0], "owner");
+}
+
+#[test]
+#[cfg(unix)]
+fn only_its_owner_can_read_a_recording() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let directory = tempfile::tempdir().unwrap();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    interrupt(record_one_call(&mut record(directory.path(), &listener), &listener));
+    let recording = fs::metadata(directory.path().join("recording.jsonl")).unwrap();
+    assert_eq!(recording.permissions().mode() & 0o777, 0o600);
 }
 
 #[test]

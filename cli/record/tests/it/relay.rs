@@ -165,6 +165,7 @@ fn urls_are_checked_without_showing_their_passwords() {
         ("postgresql://db?sslmode=require&sslrootcert=system", "needs sslmode=verify-full"),
         ("postgresql://db?sslmode=verify-ca&sslrootcert=/missing", "cannot read"),
         ("postgresql://db?sslpassword=hunter2", "`sslpassword` is not supported"),
+        ("postgresql://db?sslcert=ann.crt", "every local user could log in"),
         ("postgresql://db?channel_binding=require", "rules out a proxy"),
     ] {
         let error = Upstream::from_url(url).err().unwrap().to_string();
