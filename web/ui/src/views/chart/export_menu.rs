@@ -78,9 +78,17 @@ fn csv_with_source(mut rows: Vec<Vec<String>>, title: String, link: String) -> S
     }
     let mut text = Vec::new();
     for row in &rows {
-        csv::push_row(&mut text, row);
+        csv::push_row(&mut text, row.iter().map(String::as_str).map(without_formula));
     }
     String::from_utf8_lossy(&text).into_owned()
+}
+
+/// Titles and labels may come from a stranger's link, and a spreadsheet would run a cell such as
+/// `=HYPERLINK(…)` as a formula. A leading apostrophe marks the cell as text.
+fn without_formula(cell: &str) -> String {
+    let starts_formula = cell.trim_start().starts_with(['=', '+', '-', '@']);
+    let is_number = cell.parse::<f64>().is_ok();
+    if starts_formula && !is_number { format!("'{cell}") } else { cell.to_owned() }
 }
 
 /// Wraps tables with a title and an export menu.
@@ -99,5 +107,18 @@ pub fn Tables(#[prop(into)] title: Signal<String>, children: Children) -> impl I
             <ExportMenu title=title drawing=node table=table />
         </div>
         <div node_ref=node>{children()}</div>
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn csv_has_no_formulas() {
+        let rows = [["=1+1", "@a"], ["-0.5", "-1+cmd"]].map(|row| row.map(String::from).to_vec());
+        let text = csv_with_source(rows.to_vec(), "+title".to_owned(), "link".to_owned());
+        let expected = [r#""'=1+1","'@a","title","run""#, r#""-0.5","'-1+cmd","'+title","link""#];
+        assert_eq!(Vec::from_iter(text.lines()), expected);
     }
 }
