@@ -12,8 +12,9 @@ permissions:
 
 jobs:
   test:
-    runs-on: ubuntu-latest
-    timeout-minutes: 180
+    # The steps below rely on what this image has: Conda, Java, Maven, Node.js, Chrome and Firefox.
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
     env:
       CARGO_INCREMENTAL: 0
     steps:
@@ -22,8 +23,20 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.12"
-      - run: pip install duckdb 'psycopg[binary]' psycopg2-binary
-      # The runner already has PostgreSQL.
+      - run: pip install cqlsh duckdb 'psycopg[binary]' psycopg2-binary pymongo
+      - run: npm install --global dynalite
+      # The image has a newer PostgreSQL, but the expected results were recorded on version 15.
+      - name: Install PostgreSQL
+        run: |
+          sudo /usr/share/postgresql-common/pgdg/apt.postgresql.org.sh -y
+          sudo apt-get install --yes postgresql-15
+          echo /usr/lib/postgresql/15/bin >> "$GITHUB_PATH"
+      # AppArmor keeps the image's own MySQL out of the tests' data directories.
+      - name: Install MySQL
+        run: |
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/mysql" \
+            --override-channels --channel conda-forge mysql-server=8 mysql-client=8
+          echo "$RUNNER_TEMP/mysql/bin" >> "$GITHUB_PATH"
       - name: Install MongoDB, Valkey and etcd
         run: >-
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/servers"

@@ -4,12 +4,10 @@
 
 use anyhow::Result;
 
-use crate::npm::{Lockfile, Package, Platform};
+use crate::licenses;
+use crate::npm::{Lockfile, Platform};
 use crate::shell::{self, command, root, stdout};
 use crate::tools::lock_cache;
-
-/// The name under which the page publishes [`license_notices`].
-pub const LICENSES_FILE: &str = "third-party-licenses.txt";
 
 /// Installs CodeMirror, esbuild and the other pinned packages, unless they are in the tool cache.
 pub fn install_packages() -> Result<()> {
@@ -35,21 +33,6 @@ pub fn bundle() -> Result<String> {
     let executable = lockfile.package(&format!("@esbuild/{os}-{cpu}"))?.dir.join("bin/esbuild");
     let mut esbuild = command(executable);
     esbuild.args(["editor.js", "--bundle", "--minify", "--format=esm", "--target=es2022"]);
-    esbuild.arg(format!("--banner:js=/*! Contains CodeMirror. See {LICENSES_FILE}. */"));
+    esbuild.arg(format!("--banner:js=/*! Contains CodeMirror. See {}. */", licenses::FILE));
     stdout(esbuild.current_dir(copy))
-}
-
-/// The licenses of all packages whose code the page publishes, which require this notice.
-pub fn license_notices() -> Result<String> {
-    let lockfile = Lockfile::read()?;
-    lockfile.ensure_installed()?;
-    let mut notices = Vec::new();
-    for Package { name, version, dir, is_build_tool, .. } in &lockfile.packages {
-        if !is_build_tool {
-            notices.push(format!("# {name} {version}\n\n{}", shell::read(&dir.join("LICENSE"))?));
-        }
-    }
-    // `quickjs-wasi` includes only its own license, and not those of the code that it compiles.
-    notices.push(shell::read(&root().join("web/editor/quickjs-licenses.txt"))?);
-    Ok(notices.join("\n"))
 }

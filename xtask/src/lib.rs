@@ -4,6 +4,7 @@
 pub mod browser;
 pub mod corpora;
 pub mod editor;
+pub mod licenses;
 mod npm;
 pub mod quickjs;
 pub mod shell;

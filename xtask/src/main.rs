@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Parser;
 
-use task::{bench, build, post_build, test};
+use task::{bench, build, post_build, release, test};
 
 /// Development commands for Shardlab. Each installs the tools it needs into ~/.cache/shardlab.
 #[derive(Parser)]
@@ -33,6 +33,9 @@ enum Task {
         #[arg(value_parser = build::parse_public_url)]
         public_url: Option<String>,
     },
+    /// Build the files of a release into `dist-release/`.
+    #[command(subcommand)]
+    Release(release::Step),
     /// Run the CI checks, or every check with --full.
     Test(test::Options),
     /// Benchmark the engine against other implementations.
@@ -70,6 +73,7 @@ fn main() -> Result<()> {
         Task::Serve { port } => build::serve(port),
         Task::Build { package: true, .. } => build::package().map(drop),
         Task::Build { public_url, .. } => build::release_page(public_url.as_deref()).map(drop),
+        Task::Release(step) => release::run(step),
         Task::Test(options) => test::run(&options),
         Task::Bench(options) => bench::run(&options),
         Task::Screenshots { args } => task::screenshots(&args),

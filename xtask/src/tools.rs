@@ -1,4 +1,4 @@
-//! Installs pinned versions of the programs that build and test the web page.
+//! Installs pinned versions of the programs that build and test Shardlab.
 //!
 //! They go into a cache in the user's home directory, which all checkouts share, so nothing needs
 //! root and each tool is installed once. Every tool has a directory of its own there, and a link in
@@ -17,7 +17,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::npm::{self, Lockfile};
 use crate::shell::{self, cargo, command, root, run, stdout, tool_dir, which};
 
-/// A native program needed to build or test the page.
+/// A native program needed to build the page or to run the checks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tool {
     /// Bundles and serves the page.
@@ -30,6 +30,8 @@ pub enum Tool {
     WasmOpt,
     /// WebDriver server for Firefox.
     Geckodriver,
+    /// Checks the dependencies against `deny.toml`.
+    CargoDeny,
 }
 
 impl Tool {
@@ -67,6 +69,7 @@ impl Tool {
             Self::WasmBindgen => "wasm-bindgen-cli",
             Self::WasmOpt => "binaryen",
             Self::Geckodriver => "geckodriver",
+            Self::CargoDeny => "cargo-deny",
         }
     }
 
@@ -77,6 +80,7 @@ impl Tool {
             Self::WasmBindgen => &["wasm-bindgen", "wasm-bindgen-test-runner"],
             Self::WasmOpt => &["wasm-opt"],
             Self::Geckodriver => &["geckodriver"],
+            Self::CargoDeny => &["cargo-deny"],
         }
     }
 
@@ -86,6 +90,7 @@ impl Tool {
             Self::WasmPack => "0.14.0".to_owned(),
             Self::WasmOpt => "121".to_owned(),
             Self::Geckodriver => "0.37.1".to_owned(),
+            Self::CargoDeny => "0.19.0".to_owned(),
             Self::WasmBindgen => {
                 let lockfile = shell::read(&root().join("Cargo.lock"))?;
                 let version = locked_version(&lockfile, "wasm-bindgen");
@@ -138,6 +143,10 @@ impl Tool {
                 };
                 ("mozilla/geckodriver", format!("v{version}/geckodriver-v{version}-{os}{suffix}"))
             }
+            Self::CargoDeny => {
+                let triple = triple.replace("-gnu", "-musl");
+                ("EmbarkStudios/cargo-deny", format!("{version}/cargo-deny-{version}-{triple}"))
+            }
         };
         Some(format!("https://github.com/{repository}/releases/download/{asset}.tar.gz"))
     }
@@ -164,7 +173,7 @@ impl Tool {
                 return Ok(prefix.join("node_modules/.bin"));
             }
             Self::Trunk => "--locked --no-default-features --features rustls",
-            Self::WasmPack | Self::Geckodriver => "--locked",
+            Self::WasmPack | Self::Geckodriver | Self::CargoDeny => "--locked",
             // Not `--locked`: the published lockfile names yanked crates. The default feature is
             // TLS for remote WebDriver servers, which is slow to compile.
             Self::WasmBindgen => "--no-default-features",
@@ -316,6 +325,7 @@ mod tests {
             (Tool::WasmOpt, "linux", "aarch64", "version_1/binaryen-version_1-aarch64-linux"),
             (Tool::Geckodriver, "linux", "x86_64", "v1/geckodriver-v1-linux64"),
             (Tool::Geckodriver, "macos", "x86_64", "v1/geckodriver-v1-macos"),
+            (Tool::CargoDeny, "linux", "aarch64", "1/cargo-deny-1-aarch64-unknown-linux-musl"),
         ] {
             let url = tool.release_url("1", os, arch).unwrap();
             assert!(url.ends_with(&format!("/download/{asset}.tar.gz")), "{url}");

@@ -4,7 +4,7 @@
 //! an endless loop freeze the page, so `meter` rewrites it to enforce limits. The page and the CLI
 //! both load the result at run time, which is why compiling them does not need it.
 //!
-//! The result is written to the two places in which `cli/quickjs` looks: the checkout, for tests
+//! The result is written to two places in which `cli/quickjs` looks: the checkout, for tests
 //! and `cargo lab`, and the tool cache, for an installed CLI. Rewriting takes a fraction of a
 //! second, so every build repeats it, and a change to the meter cannot leave a stale module.
 
@@ -19,7 +19,7 @@ use crate::npm::{self, Lockfile, Package};
 use crate::shell::{self, root, tool_dir};
 use crate::tools::lock_cache;
 
-const PACKAGE: &str = "quickjs-wasi";
+pub(crate) const PACKAGE: &str = "quickjs-wasi";
 /// Relative to the checkout even if Cargo builds elsewhere, since the CLI cannot ask Cargo.
 const CHECKOUT_FILE: &str = "target/xtask/quickjs.wasm";
 

@@ -10,6 +10,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
+use xtask::licenses;
 use xtask::shell::{self, cargo, command, replace_once, root, run, target_dir};
 use xtask::tools::{self, Tool};
 
@@ -102,10 +103,11 @@ pub(crate) fn package() -> Result<PathBuf> {
     // wasm-pack's .gitignore would make `npm pack` omit every file.
     fs::remove_file(dist.join(".gitignore"))?;
 
-    let licenses = ["LICENSE-MIT", "LICENSE-APACHE"].map(|name| root().join(name));
-    for file in shell::files(&root().join("web/package/js"))?.iter().chain(&licenses) {
+    let own_licenses = ["LICENSE-MIT", "LICENSE-APACHE"].map(|name| root().join(name));
+    for file in shell::files(&root().join("web/package/js"))?.iter().chain(&own_licenses) {
         shell::copy(file, &dist.join(file.file_name().unwrap_or_default()))?;
     }
+    shell::write(&dist.join(licenses::FILE), licenses::for_package()?)?;
     // Fill in the version as text: reserializing could reorder `exports`, whose order matters.
     let (manifest, version) = (dist.join("package.json"), env!("CARGO_PKG_VERSION"));
     shell::write(&manifest, replace_once(&shell::read(&manifest)?, "0.0.0", version)?)?;

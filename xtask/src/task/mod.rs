@@ -7,6 +7,7 @@ pub(crate) mod bench;
 pub(crate) mod build;
 mod course;
 pub(crate) mod post_build;
+pub(crate) mod release;
 pub(crate) mod test;
 
 use std::process::Command;
@@ -71,7 +72,7 @@ pub(crate) fn build_quickjs() -> Result<()> {
 /// Installs the tools. Failing to install one that only some tests need is a warning.
 pub(crate) fn setup(full: bool) -> Result<()> {
     [WASM_TARGET, NO_STD_TARGET].into_iter().try_for_each(tools::install_target)?;
-    for tool in [Tool::Trunk, Tool::WasmPack, Tool::WasmBindgen, Tool::WasmOpt] {
+    for tool in [Tool::Trunk, Tool::WasmPack, Tool::WasmBindgen, Tool::WasmOpt, Tool::CargoDeny] {
         tool.ensure_installed()?;
     }
     install_javascript()?;

@@ -19,7 +19,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use xtask::shell::{self, cargo, replace_once, root, short_hash};
-use xtask::{editor, quickjs};
+use xtask::{editor, licenses, quickjs};
 
 use super::course::{self, Bundle};
 
@@ -71,7 +71,7 @@ fn add_exercise_files(dist: &Path, html: &str) -> Result<String> {
         let url = write_hashed(dist, name, extension, content)?;
         links += &format!(r#"<link rel="{name}" href="{url}" />"#);
     }
-    shell::write(&dist.join(editor::LICENSES_FILE), editor::license_notices()?)?;
+    shell::write(&dist.join(licenses::FILE), licenses::for_page()?)?;
     replace_once(html, ENGINE_LINK, &(links + ENGINE_LINK))
 }
 
@@ -198,6 +198,17 @@ mod tests {
         let hash = "'wasm-unsafe-eval' 'sha256-bhHHL3z2vDgxUt0W3dWQOrprscmda2Y5pLsLg4GF+pI=';";
         assert!(policy.contains(hash) && !policy.contains("unsafe-inline"), "{policy}");
         assert_eq!(policy.matches("sha256-").count(), 2);
+    }
+
+    #[test]
+    fn policy_allows_no_other_host() {
+        let policy = content_security_policy("");
+        assert!(policy.starts_with("default-src 'none';"), "{policy}");
+        let local = ["'none'", "'self'", "'wasm-unsafe-eval'", "data:", "blob:"];
+        for directive in policy.split(';') {
+            let mut sources = directive.split_whitespace().skip(1);
+            assert!(sources.all(|source| local.contains(&source)), "{directive}");
+        }
     }
 
     #[test]

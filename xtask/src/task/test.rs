@@ -7,6 +7,7 @@
 //! A *flow* is one end-to-end test of the web page. `harness`, the binary in `tests/`, runs the
 //! flows in each browser [`Engine`].
 
+use std::fmt::Display;
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -15,10 +16,14 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 use xtask::browser::{Browser, Engine};
-use xtask::shell::{self, cargo, root, target_dir};
+use xtask::shell::{self, cargo, command, root, target_dir};
+use xtask::tools::Tool;
 use xtask::{corpora, tools};
 
 use super::{NO_STD_TARGET, WASM_TARGET, build, harness, install_javascript, value_name};
+
+/// The Git repository from which `cargo deny` fetches the security advisories.
+const ADVISORY_DATABASE: &str = "https://github.com/RustSec/advisory-db";
 
 /// Arguments of `cargo xtask test`.
 #[derive(clap::Args)]
@@ -48,6 +53,8 @@ pub(crate) struct Options {
 enum Part {
     /// Formatting.
     Fmt,
+    /// The licenses and sources of dependencies, and with --full their security advisories.
+    Deny,
     /// Lints, with warnings denied.
     Clippy,
     /// The simulator compiles without the standard library.
@@ -120,6 +127,7 @@ impl Runner<'_> {
     fn run_part(&mut self, part: Part) -> Result<()> {
         match part {
             Part::Fmt => shell::run(&mut cargo("fmt --all --check")),
+            Part::Deny => self.deny(),
             Part::Clippy => self.clippy(),
             Part::NoStd => {
                 tools::install_target(NO_STD_TARGET)?;
@@ -142,6 +150,24 @@ impl Runner<'_> {
                 self.run_tests(harness("package")?.arg(build::package()?))
             }
         }
+    }
+
+    fn deny(&mut self) -> Result<()> {
+        Tool::CargoDeny.ensure_installed()?;
+        let mut deny = command("cargo-deny");
+        deny.args(["--locked", "check", "bans", "licenses", "sources"]);
+        if self.options.full {
+            // Probing first tells a missing network from any other failure, which must not be
+            // reported as a skipped check.
+            let mut probe = command("git");
+            probe.args(["ls-remote", ADVISORY_DATABASE, "HEAD"]).env("GIT_TERMINAL_PROMPT", "0");
+            if let Err(error) = shell::stdout(&mut probe) {
+                self.report.skip(format!("the advisory database is unreachable: {error:#}"));
+            } else {
+                deny.arg("advisories");
+            }
+        }
+        shell::run(&mut deny)
     }
 
     fn clippy(&self) -> Result<()> {
@@ -175,8 +201,7 @@ impl Runner<'_> {
                 Engine::Chromium => ("--chrome --chromedriver", "goog:chromeOptions"),
                 Engine::Firefox => ("--firefox --geckodriver", "moz:firefoxOptions"),
                 Engine::WebKit => {
-                    self.report.skipped += 1;
-                    self.report.notes.push("skipped: wasm-pack cannot drive WebKitGTK".to_owned());
+                    self.report.skip("wasm-pack cannot drive WebKitGTK");
                     continue;
                 }
             };
@@ -222,10 +247,7 @@ impl Runner<'_> {
             for engine in [Engine::Firefox, Engine::WebKit] {
                 match engine.find_or_install() {
                     Ok(browser) => browsers.push(browser),
-                    Err(error) => {
-                        self.report.skipped += 1;
-                        self.report.notes.push(format!("skipped: {error:#}"));
-                    }
+                    Err(error) => self.report.skip(format!("{error:#}")),
                 }
             }
         }
@@ -262,6 +284,11 @@ struct Report {
 }
 
 impl Report {
+    fn skip(&mut self, reason: impl Display) {
+        self.skipped += 1;
+        self.notes.push(format!("skipped: {reason}"));
+    }
+
     /// Reads a line of test output, such as `test result: ok. 10 passed; 0 failed; 1 ignored`.
     fn record(&mut self, line: &str) {
         if let Some(result) = line.strip_prefix("test result: ") {

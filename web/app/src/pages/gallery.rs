@@ -98,7 +98,11 @@ pub fn Gallery(
             </main>
             <footer class="footer muted">
                 <p>"Everything runs in your browser. A link contains the whole scenario; nothing \
-                 is sent to a server."</p>
+                 is sent to a server. "
+                    <a class="link" href="third-party-licenses.txt" target="_blank">
+                        "Third-party licenses"
+                    </a>
+                </p>
                 <ImportHistoryLink />
             </footer>
         </div>
