@@ -29,10 +29,9 @@ enum Task {
     },
     /// Compare the SQL engine with PostgreSQL, and update docs/compatibility.md.
     Compatibility(compatibility::Options),
-    /// Run browser and simulated-time benchmarks.
+    /// Run a browser benchmark.
     Bench {
-        #[arg(required = true)]
-        names: Vec<String>,
+        name: String,
         /// Directory of the release page.
         #[arg(long, default_value = "dist")]
         dist: PathBuf,
@@ -50,9 +49,7 @@ fn main() -> ExitCode {
         Task::Compatibility(options) => {
             compatibility::update(&options).map(|()| true).map_err(|error| error.to_string())
         }
-        Task::Bench { names, dist } => {
-            names.iter().try_fold(true, |passed, name| Ok(bench::run(name, &dist)? && passed))
-        }
+        Task::Bench { name, dist } => bench::run(&name, &dist).map(|()| true),
     };
     match passed {
         Ok(true) => ExitCode::SUCCESS,

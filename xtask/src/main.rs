@@ -35,7 +35,7 @@ enum Task {
     },
     /// Run the CI checks, or every check with --full.
     Test(test::Options),
-    /// Benchmark the engine against other implementations.
+    /// Run the benchmarks, and write their results into `docs/benchmarks.md`.
     Bench(bench::Options),
     /// Take screenshots of the page, narrow and wide, light and dark.
     #[command(alias = "look", disable_help_flag = true)]

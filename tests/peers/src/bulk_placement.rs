@@ -1,12 +1,11 @@
 //! Times every placement strategy on a million keys, including one join and one leave.
 
-use std::time::{Duration, Instant};
-
 use shardlab::LABS;
 use shardlab::labs::placement;
 use shardlab::session::Session;
+use shardlab_bench_report::Measurement;
 
-use crate::measure::report_target;
+use crate::measure::{Timed, time_ms};
 
 /// Work budget per step, in events. Matches the web worker.
 const STEP_BUDGET: u32 = 12_500;
@@ -26,59 +25,58 @@ fn scenario() -> String {
 /// The time that one strategy took.
 struct StrategyTime {
     strategy: String,
-    time: Duration,
+    time_ms: f64,
 }
 
 /// The measurements of one round.
 struct RoundTimes {
-    keygen_time: Duration,
+    keygen_ms: f64,
     strategy_times: Vec<StrategyTime>,
+}
+
+impl RoundTimes {
+    fn total_ms(&self) -> f64 {
+        self.keygen_ms + self.strategy_times.iter().map(|time| time.time_ms).sum::<f64>()
+    }
 }
 
 /// Returns the time for key generation and for each strategy.
 fn time_round(text: &str) -> RoundTimes {
-    let started = Instant::now();
-    let mut session = Session::open_incremental(LABS, text);
-    let mut keygen_time = started.elapsed();
-    let mut times = vec![Duration::ZERO; session.clusters_of::<placement::Process>().len()];
+    let Timed { elapsed_ms: mut keygen_ms, result: mut session } =
+        time_ms(|| Session::open_incremental(LABS, text));
+    let mut times_ms = vec![0.0; session.clusters_of::<placement::Process>().len()];
     let mut current_cluster = 0;
     while session.has_pending_work() {
-        let started = Instant::now();
-        session.compute(STEP_BUDGET);
+        let step_ms = time_ms(|| session.compute(STEP_BUDGET)).elapsed_ms;
         // Clusters start up one at a time: keys are generated, then placed. Charge this step to the
         // phase that it was in.
         let stage = placement::view_model::startup_stage(&session);
         let placing = stage.clusters_done > current_cluster || stage.is_placing_keys;
-        let time = if placing { &mut times[current_cluster] } else { &mut keygen_time };
-        *time += started.elapsed();
+        let phase_ms = if placing { &mut times_ms[current_cluster] } else { &mut keygen_ms };
+        *phase_ms += step_ms;
         current_cluster = stage.clusters_done;
     }
-    let rows = session.clusters_of::<placement::Process>().into_iter().zip(times).filter_map(
-        |(cluster, time)| {
-            let started = Instant::now();
+    let rows = session.clusters_of::<placement::Process>().into_iter().zip(times_ms).filter_map(
+        |(cluster, placing_ms)| {
             // Building the strategy's row of the comparison table simulates the join and the leave.
-            let row = placement::views::comparison_row(session.cluster_nodes(cluster))?;
-            Some(StrategyTime { strategy: row.strategy.to_owned(), time: time + started.elapsed() })
+            let row = time_ms(|| placement::views::comparison_row(session.cluster_nodes(cluster)));
+            let strategy = row.result?.strategy.to_owned();
+            Some(StrategyTime { strategy, time_ms: placing_ms + row.elapsed_ms })
         },
     );
-    RoundTimes { keygen_time, strategy_times: rows.collect() }
+    RoundTimes { keygen_ms, strategy_times: rows.collect() }
 }
 
-/// Prints each strategy's time and the sum. Returns whether the sum meets the target.
-pub(crate) fn bulk_placement() -> bool {
+pub(crate) fn run() {
     let text = scenario();
-    let sum = |RoundTimes { keygen_time, strategy_times }: &RoundTimes| {
-        *keygen_time
-            + strategy_times.iter().map(|StrategyTime { time, .. }| *time).sum::<Duration>()
-    };
-    let Some(best) = (0..ROUNDS).map(|_| time_round(&text)).min_by_key(sum) else { return false };
-    let RoundTimes { keygen_time, strategy_times } = &best;
-    println!("bulk placement: 1,000,000 keys on 10 nodes, then one join and one leave");
-    println!("  {:<42} {:>13.1} ms", "key generation and hashing", keygen_time.as_secs_f64() * 1e3);
-    for StrategyTime { strategy, time } in strategy_times {
-        println!("  {strategy:<42} {:>13.1} ms", time.as_secs_f64() * 1e3);
+    let best = (0..ROUNDS)
+        .map(|_| time_round(&text))
+        .min_by(|one, other| one.total_ms().total_cmp(&other.total_ms()))
+        .expect("there are rounds");
+    let part = |name: &str, ms| Measurement::new(format!("A million keys: {name}"), ms, "ms");
+    part("all strategies together", best.total_ms()).at_most(2_000.0).report();
+    part("generating and hashing", best.keygen_ms).report();
+    for StrategyTime { strategy, time_ms } in &best.strategy_times {
+        part(strategy, *time_ms).report();
     }
-    let total = sum(&best);
-    let measured = format!("{:.0} ms", total.as_secs_f64() * 1e3);
-    report_target("  total, native", &measured, "2 s at most", total <= Duration::from_secs(2))
 }

@@ -3,9 +3,11 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
-use crate::sql::Timed;
+use shardlab_bench_report::{Peer, report_skipped};
 
-/// Reads one `[sql, csv]` JSON request per line and replies with `[cpu_ms, row_count]`.
+use crate::measure::Timed;
+
+/// Reads one `[sql, csv]` JSON request per line and replies with `[cpu_ms, rows]`.
 /// The CSV text is written to a temporary file, whose path replaces `$file` in the SQL.
 const SCRIPT: &str = r#"
 import duckdb, json, sys, tempfile, time
@@ -18,19 +20,21 @@ for line in sys.stdin:
         print(csv, end="", file=file, flush=True)
         began = time.process_time()
         rows = connection.execute(text.replace("$file", file.name)).fetchall()
-        print(json.dumps([(time.process_time() - began) * 1000, len(rows)]), flush=True)
+        cpu_ms = (time.process_time() - began) * 1000
+    lines = ["|".join("" if cell is None else str(cell) for cell in row) for row in rows]
+    print(json.dumps([cpu_ms, lines]), flush=True)
 "#;
 
 /// A connection to DuckDB, through the pipes of the Python process that hosts it.
 pub(crate) struct DuckDb {
     python: Child,
     stdout: BufReader<ChildStdout>,
-    pub(crate) version: String,
+    pub(crate) peer: Peer,
 }
 
 impl DuckDb {
-    /// Prints a notice and returns `None` if DuckDB is not installed.
-    pub(crate) fn new() -> Option<Self> {
+    /// Reports a skipped comparison if DuckDB is not installed.
+    pub(crate) fn start_or_skip() -> Option<Self> {
         let mut python = Command::new("python3");
         python
             .args(["-c", SCRIPT])
@@ -40,27 +44,26 @@ impl DuckDb {
         let started = python.spawn().ok().and_then(|mut python| {
             let (mut stdout, mut version) = (BufReader::new(python.stdout.take()?), String::new());
             stdout.read_line(&mut version).ok().filter(|bytes_read| *bytes_read > 0)?;
-            Some(Self { python, stdout, version: version.trim().into() })
+            Some(Self { python, stdout, peer: Peer::project("DuckDB", version.trim()) })
         });
         if started.is_none() {
-            println!("skipped: DuckDB is not installed (pip install duckdb)");
+            report_skipped("DuckDB is not installed (`pip install duckdb`).");
         }
         started
     }
 
-    /// Sends one request, and returns its CPU milliseconds and row count.
-    fn send(&mut self, sql: &str, csv: &str) -> Timed<usize> {
+    fn send(&mut self, sql: &str, csv: &str) -> Timed<Vec<String>> {
         let stdin = self.python.stdin.as_mut().expect("stdin is piped");
         writeln!(stdin, "{}", serde_json::json!([sql, csv])).expect("failed to write to DuckDB");
         let mut line = String::new();
         self.stdout.read_line(&mut line).expect("failed to read from DuckDB");
-        let (elapsed_ms, row_count) =
+        let (elapsed_ms, rows) =
             serde_json::from_str(&line).unwrap_or_else(|_| panic!("DuckDB rejected {sql}"));
-        Timed { elapsed_ms, result: row_count }
+        Timed { elapsed_ms, result: rows }
     }
 
-    /// Returns CPU milliseconds and the row count.
-    pub(crate) fn query(&mut self, sql: &str) -> Timed<usize> {
+    /// Returns each row as text, with its cells separated by `|`.
+    pub(crate) fn query(&mut self, sql: &str) -> Timed<Vec<String>> {
         self.send(sql, "")
     }
 

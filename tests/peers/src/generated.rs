@@ -5,8 +5,8 @@ use std::rc::Rc;
 use shardlab::base::Rng;
 use shardlab::check::{History, HistoryRecorder, Input, Output};
 
-pub(crate) const OPERATIONS: u32 = 2_000;
-pub(crate) const CLIENTS: u64 = 50;
+const OPERATIONS: u32 = 2_000;
+const CLIENTS: u64 = 50;
 /// A stale read returns a value that was overwritten more than this many steps before it began.
 const MIN_STALENESS_STEPS: u32 = 2_000;
 
@@ -22,13 +22,6 @@ pub(crate) struct Workload {
     distinct_values: Option<u64>,
     /// Percentage of responses lost.
     lost_percent: u64,
-}
-
-impl Workload {
-    /// Whether `check.rs` records how long Porcupine, a Go checker, takes on this workload.
-    pub(crate) fn has_porcupine_baseline(self) -> bool {
-        self.keys == 10 && self.put_percent + self.cas_percent == 0
-    }
 }
 
 /// In the labels, "all" mixes every operation type, and "cas of 5" uses five distinct values.

@@ -2,9 +2,9 @@
 
 use shardlab::base::Rng;
 use shardlab::check::isolation::{MicroOp, Transaction, TxnHistory, TxnOutcome, check};
+use shardlab_bench_report::{Measurement, Peer};
 
-use crate::check::thread_cpu_seconds;
-use crate::measure::report_target;
+use crate::measure::cpu_seconds;
 
 const TRANSACTIONS: u32 = 100_000;
 const ACCESSES_PER_TXN: u32 = 4;
@@ -13,33 +13,31 @@ const SECONDS_MAX: f64 = 2.0;
 /// Maximum slowdown for a tenfold input.
 const GROWTH_MAX: f64 = 15.0;
 
-/// Prints the timings and returns whether they meet their targets.
-pub(crate) fn isolation() -> bool {
-    println!(
-        "isolation: {ACCESSES_PER_TXN} list accesses per transaction; no native baseline available"
-    );
-    let (small_seconds, large_seconds) =
-        (time_checker(TRANSACTIONS / 10), time_checker(TRANSACTIONS));
-    let growth = large_seconds / small_seconds;
-    let target = format!("at most {SECONDS_MAX} s of CPU time");
-    let fast = report_target(
-        &format!("{TRANSACTIONS} transactions"),
-        &format!("{large_seconds:.2} s"),
-        &target,
-        large_seconds <= SECONDS_MAX,
-    );
-    let target = format!("at most {GROWTH_MAX}x for 10x the input");
-    fast & report_target("growth", &format!("{growth:.1}"), &target, growth <= GROWTH_MAX)
+pub(crate) fn run() {
+    report_checker("Isolation of a list-append history", time_checker);
+}
+
+/// Reports an isolation checker's time, and how it grows with the history. `time_checker` returns
+/// the CPU seconds for a number of transactions.
+pub(crate) fn report_checker(label: &str, time_checker: fn(u32) -> f64) {
+    let (small_ms, large_ms) =
+        (time_checker(TRANSACTIONS / 10) * 1e3, time_checker(TRANSACTIONS) * 1e3);
+    let large = Measurement::new(format!("{label}, {TRANSACTIONS} transactions"), large_ms, "ms");
+    large.clone().at_most(SECONDS_MAX * 1e3).report();
+    large
+        .against(&Peer::baseline("A tenth of the history"), small_ms)
+        .ratio_at_most(GROWTH_MAX)
+        .report();
 }
 
 /// Best of three rounds, in CPU seconds.
 fn time_checker(count: u32) -> f64 {
     let history = serial_history(count);
     let round = |_| {
-        let started = thread_cpu_seconds();
+        let started = cpu_seconds();
         let report = check(&history);
         assert!(report.anomalies.is_empty(), "{report:?}");
-        thread_cpu_seconds() - started
+        cpu_seconds() - started
     };
     (0..3).map(round).fold(f64::MAX, f64::min)
 }

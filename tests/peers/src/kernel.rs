@@ -9,52 +9,44 @@ use std::hint::black_box;
 
 use shardlab::base::Rng;
 use shardlab::session::benchmark::ping;
+use shardlab_bench_report::{Measurement, Peer};
 
-use crate::measure::{rate, report_target};
+use crate::measure::{best_nanos_per_event, linked_crate};
+use crate::nexosim;
 
 const EVENTS: u64 = 1_000_000;
-const MIN_EVENTS_PER_SECOND: f64 = 5e6;
+pub(crate) const SMALL_CLUSTER: u32 = 5;
+/// Five million events per second.
+const MAX_NANOS_PER_EVENT: f64 = 200.0;
 
-/// Prints the measurements and returns whether they meet their targets.
-pub(crate) fn kernel() -> bool {
-    println!("kernel: each node pings its neighbour in a closed loop");
-    let mut rates = Vec::new();
-    let mut passed = true;
-    for nodes in [5, 50, 1_000] {
-        let ours = event_rate(nodes);
-        let heap = rate(|| bare_heap(u64::from(nodes)));
-        let measured = format!("{:.2} M events/s", ours / 1e6);
-        let nexosim_rate =
-            rate(|| crate::nexosim::ping(nodes as usize, EVENTS).unwrap_or_default());
-        let target = format!(
-            "5 M/s; NeXosim {:.2} M/s, bare heap {:.2} M/s ({:.1}x ours)",
-            nexosim_rate / 1e6,
-            heap / 1e6,
-            heap / ours
-        );
-        passed &= report_target(
-            &format!("  {nodes} nodes"),
-            &measured,
-            &target,
-            // The throughput target applies only to the smallest cluster.
-            nodes > 5 || ours >= MIN_EVENTS_PER_SECOND,
-        );
-        rates.push(ours);
+pub(crate) fn run() {
+    let small_nanos = compare(SMALL_CLUSTER);
+    Measurement::new(format!("Event, {SMALL_CLUSTER} nodes"), small_nanos, "ns")
+        .at_most(MAX_NANOS_PER_EVENT)
+        .report();
+    for nodes in [50, 1_000] {
+        let nanos = compare(nodes);
+        Measurement::new(format!("Event, {nodes} nodes"), nanos, "ns")
+            .against(&Peer::baseline(&format!("{SMALL_CLUSTER} nodes")), small_nanos)
+            .ratio_at_most(2.0)
+            .report();
     }
-    let slowest = rates.iter().copied().fold(f64::INFINITY, f64::min);
-    let slowdown = rates[0] / slowest;
-    let measured = format!("{slowdown:.2} times");
-    passed
-        & report_target(
-            "  cost of an event, 1000 nodes against 5",
-            &measured,
-            "at most 2",
-            slowdown <= 2.0,
-        )
 }
 
-pub(crate) fn event_rate(nodes: u32) -> f64 {
-    rate(|| black_box(ping(nodes, EVENTS)).event_count)
+/// Reports our time per event against both baselines, and returns it.
+fn compare(nodes: u32) -> f64 {
+    let nanos = nanos_per_event(nodes);
+    let nexosim_nanos =
+        best_nanos_per_event(|| nexosim::ping(nodes as usize, EVENTS).expect("NeXosim failed"));
+    let heap_nanos = best_nanos_per_event(|| bare_heap(u64::from(nodes)));
+    let ours = Measurement::new(format!("Event, {nodes} nodes"), nanos, "ns");
+    ours.clone().against(&linked_crate("nexosim"), nexosim_nanos).report();
+    ours.against(&Peer::baseline("Bare heap"), heap_nanos).report();
+    nanos
+}
+
+pub(crate) fn nanos_per_event(nodes: u32) -> f64 {
+    best_nanos_per_event(|| black_box(ping(nodes, EVENTS)).event_count)
 }
 
 /// Pops `EVENTS` events and reschedules each after a random delay. Returns the event count.

@@ -1,13 +1,13 @@
-//! Native benchmarks against other implementations. Run with `cargo xtask bench`.
+//! The native benchmarks, which `cargo xtask bench` builds and runs.
 //!
-//! Arguments select benchmarks by name; without any, all run. Each returns whether it passed.
-//! `seek` measures jumping to a time in a run, `kernel` the simulator's event loop, `groups`
-//! Multi-Raft, `shards` the sharded store, `check` the history checkers and `store` the storage
-//! engines. `survey` selects only the bulk part of `placement`, and `records` only the sqllogictest
-//! part of `sql`.
+//! The argument names one benchmark. Each needs a process of its own, because a heap that another
+//! has used would distort its times and hide its memory use. A benchmark prints its results in the
+//! format of `shardlab_bench_report`, and panics if it finds a wrong answer. `docs/benchmarks.md`
+//! explains the methods.
 
 mod bulk_placement;
 mod check;
+mod commit;
 mod duckdb;
 mod generated;
 mod groups;
@@ -15,75 +15,53 @@ mod isolation;
 mod kernel;
 mod measure;
 mod nexosim;
+mod parser_oracle;
 mod placement;
 mod porcupine;
 mod raft;
+mod record;
 mod seek;
 mod shards;
 mod sql;
 mod sqllogictest;
 mod store;
+mod tpcc_load;
 mod tpch;
 mod txn;
+mod writes;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() {
-    let names: Vec<String> = std::env::args().skip(1).collect();
-    const NODE_COUNT: u32 = 5;
-    // Each of these arguments prints one number, the native baseline of a browser benchmark: events
-    // per second of the bare simulator and of a full Raft scenario, and mean query time.
-    for (name, measure_baseline) in [
-        ("kernel-rate", (|| kernel::event_rate(NODE_COUNT)) as fn() -> f64),
-        ("session-rate", raft::session_rate),
-        ("sql-time", sql::mean_query_ms),
-    ] {
-        if names.iter().any(|selected| selected == name) {
-            println!("{}", measure_baseline());
-            return;
+    let name = std::env::args().nth(1).expect("expected the name of a benchmark");
+    match name.as_str() {
+        "sql" => sql::run(),
+        "writes" => writes::run(),
+        "tpch" => tpch::run(),
+        "tpcc-load" => tpcc_load::run(),
+        "sqllogictest" => sqllogictest::run(),
+        "record" => record::run().expect("failed to run pgbench through the proxy"),
+        "raft" => raft::run(),
+        "groups" => groups::run(),
+        "commit" => commit::run(),
+        "txn" => txn::run(),
+        "store" => store::run(),
+        "placement" => {
+            placement::run();
+            bulk_placement::run();
         }
+        "check" => {
+            check::run();
+            isolation::run();
+        }
+        "kernel" => kernel::run(),
+        "shards" => shards::run(),
+        "seek" => seek::run(),
+        // The `wasm` benchmark asks for these baselines, each of which is a single number.
+        "kernel-nanos" => println!("{}", kernel::nanos_per_event(kernel::SMALL_CLUSTER)),
+        "session-nanos" => println!("{}", raft::session_nanos_per_event()),
+        "query-millis" => println!("{}", sql::mean_query_ms()),
+        _ => panic!("unknown benchmark `{name}`"),
     }
-    let selected = |name: &str| names.is_empty() || names.iter().any(|requested| requested == name);
-    let mut passed = true;
-    // Must run first: reuse of freed memory would hide RSS growth.
-    if selected("seek") {
-        passed &= seek::seek();
-    }
-    if selected("kernel") {
-        passed &= kernel::kernel();
-    }
-    if selected("placement") {
-        passed &= placement::bench_placement();
-        passed &= bulk_placement::bulk_placement();
-    }
-    if names.iter().any(|name| name == "survey") {
-        passed &= bulk_placement::bulk_placement();
-    }
-    if selected("raft") {
-        passed &= raft::raft();
-    }
-    if selected("groups") {
-        passed &= groups::run_benchmark();
-    }
-    if selected("shards") {
-        passed &= shards::shards();
-    }
-    if selected("check") {
-        passed &= check::check();
-        passed &= isolation::isolation();
-    }
-    if selected("store") {
-        passed &= store::compare_storage_engines();
-    }
-    if selected("txn") {
-        passed &= txn::txn();
-    }
-    if selected("sql") {
-        passed &= sql::sql() & tpch::tpch() & sqllogictest::sqllogictest();
-    }
-    if names.iter().any(|name| name == "records") {
-        passed &= sqllogictest::sqllogictest();
-    }
-    std::process::exit(i32::from(!passed));
 }

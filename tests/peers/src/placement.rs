@@ -1,15 +1,14 @@
 //! Compares placement strategies with published crates and a sorted-array reference.
 //!
-//! Lookups of random 64-bit keys are interleaved and measured in thread CPU time. The result is the
-//! median per-round ratio to the reference. Hashing is included: our strategies and the contestants
-//! labelled "mix" use `mix`, a cheap 64-bit mixing function; the others use their default hasher.
+//! Lookups of random 64-bit keys are interleaved and measured in CPU time, and the median round
+//! counts. Hashing is included: our strategies and the contestants labelled "mix" use `mix`, a
+//! cheap 64-bit mixing function; the others use their default hasher.
 
+use std::collections::BTreeMap;
 use std::hash::{BuildHasher, Hash, Hasher};
 use std::hint::black_box;
-use std::time::Duration;
 
 use maglev::ConsistentHasher as _;
-use rustix::time::{ClockId, clock_gettime};
 use shardlab::base::NodeId;
 use shardlab::base::hash::mix;
 use shardlab::placement::maglev::{Permutation, populate};
@@ -17,8 +16,9 @@ use shardlab::placement::slots::SlotHash;
 use shardlab::placement::{
     Anchor, HashedKey, Jump, Maglev, Modulo, NodeSpec, Placement, Rendezvous, Ring, Slots,
 };
+use shardlab_bench_report::{Measurement, Peer, median};
 
-use crate::measure::report_target;
+use crate::measure::{cpu_seconds, linked_crate, time_ms};
 
 const VNODES: u32 = 150;
 /// The standard weight, which all nodes have.
@@ -26,12 +26,9 @@ const NODE_WEIGHT: u32 = 100;
 const KEYS: usize = 65_536;
 const BATCH_KEYS: usize = 4_096;
 const ROUNDS: usize = 11;
-const ROUND_DURATION: Duration = Duration::from_millis(10);
-
-fn cpu_time() -> Duration {
-    let spent = clock_gettime(ClockId::ThreadCPUTime);
-    Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
-}
+const ROUND_SECONDS: f64 = 0.01;
+/// The crates whose rings we compare with. Their contestants' names start with these.
+const PUBLISHED_RINGS: [&str; 4] = ["hashring", "consistent_hash_ring", "conhash", "hash-rings"];
 
 /// A hasher that only applies the `mix` finalizer.
 #[derive(Clone, Default)]
@@ -205,40 +202,37 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
     let jumper = jumphash::JumpHasher::new();
     let published_maglev = maglev::Maglev::with_hasher(ids, BuildMix);
     vec![
-        (
-            "reference: sorted array, binary search",
-            batch_lookup(move |key| sorted.get(mix(key)).into()),
-        ),
+        ("reference", batch_lookup(move |key| sorted.get(mix(key)).into())),
         ("ring", batch_lookup(move |key| ring.owner_at(mix(key)).map_or(0, |node| node.0.into()))),
         (
-            "hashring 0.3.6, as shipped",
+            "hashring, as shipped",
             batch_lookup(move |key| node_or_zero(hashring_default.get(&key).map(|node| node.0))),
         ),
         (
-            "hashring 0.3.6, mix",
+            "hashring, mix",
             batch_lookup(move |key| node_or_zero(hashring_mix.get(&key).map(|node| node.0))),
         ),
         (
-            "consistent_hash_ring 0.8.0, as shipped",
+            "consistent_hash_ring, as shipped",
             batch_lookup(move |key| (*consistent_ring_default.get(key)).into()),
         ),
         (
-            "consistent_hash_ring 0.8.0, mix",
+            "consistent_hash_ring, mix",
             batch_lookup(move |key| (*consistent_ring_mix.get(key)).into()),
         ),
         (
-            "conhash 0.5.1",
+            "conhash",
             batch_lookup(move |key| {
                 conhash_ring.get(&key.to_le_bytes()).map_or(0, |node| node.0.len() as u64)
             }),
         ),
-        ("hash-rings 1.1.0, mix", batch_lookup(move |key| (*hash_rings_mix.get_node(&key)).into())),
+        ("hash-rings, mix", batch_lookup(move |key| (*hash_rings_mix.get_node(&key)).into())),
         (
-            "three replicas: reference",
+            "three replicas in the reference",
             batch_lookup(move |key| replica_reference.three_replicas(mix(key))[2].into()),
         ),
         (
-            "three replicas: ring",
+            "three replicas on the ring",
             batch_lookup(move |key| {
                 replica_ring
                     .owners(hashed_key(key), 3)
@@ -250,7 +244,7 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
         ("modulo", owner_lookup(with_nodes(Modulo::default(), nodes))),
         ("slots", owner_lookup(with_nodes(Slots::new(/* slots */ 16_384, SlotHash::Even), nodes))),
         ("jump", owner_lookup(with_nodes(Jump::default(), nodes))),
-        ("jumphash 0.1.9", batch_lookup(move |key| jumper.slot(&key, nodes).into())),
+        ("jumphash", batch_lookup(move |key| jumper.slot(&key, nodes).into())),
         (
             "maglev",
             owner_lookup({
@@ -268,10 +262,7 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
                 table
             }),
         ),
-        (
-            "maglev 0.2.1, mix",
-            batch_lookup(move |key| node_or_zero(published_maglev.get(&key).copied())),
-        ),
+        ("maglev, mix", batch_lookup(move |key| node_or_zero(published_maglev.get(&key).copied()))),
         ("anchor", owner_lookup(with_nodes(Anchor::new(/* capacity */ nodes * 2), nodes))),
         ("rendezvous", owner_lookup(with_nodes(Rendezvous::default(), nodes))),
     ]
@@ -281,72 +272,41 @@ fn node_or_zero(node: Option<u32>) -> u64 {
     node.unwrap_or(0).into()
 }
 
-/// A contestant's median time per lookup, and its median ratio to the first contestant.
-struct LookupTiming {
-    nanos: f64,
-    ratio: f64,
-}
-
-/// Returns each contestant's median nanoseconds per lookup and median ratio to the first.
-fn time_lookups(contestants: &[Contestant]) -> Vec<LookupTiming> {
+/// Returns each contestant's median nanoseconds per lookup, by its name.
+fn time_lookups(contestants: &[Contestant]) -> BTreeMap<&'static str, f64> {
     let keys: Vec<u64> = (0..KEYS as u64).map(|number| mix(number ^ 0x5eed)).collect();
     let mut times = vec![Vec::new(); contestants.len()];
     for round in 0..=ROUNDS {
         for (index, (_, lookup)) in contestants.iter().enumerate() {
-            let (mut count, mut sum, start) = (0_u64, 0_u64, cpu_time());
-            while cpu_time() - start < ROUND_DURATION {
+            let (mut count, mut sum, start) = (0_u64, 0_u64, cpu_seconds());
+            while cpu_seconds() - start < ROUND_SECONDS {
                 // A prime multiplier scatters the batches over the keys.
                 let first = (count as usize * 997) % (KEYS - BATCH_KEYS);
                 sum = sum.wrapping_add(lookup(black_box(&keys[first..first + BATCH_KEYS])));
                 count += BATCH_KEYS as u64;
             }
             black_box(sum);
-            let nanos = (cpu_time() - start).as_nanos() as f64 / count as f64;
+            let nanos = (cpu_seconds() - start) * 1e9 / count as f64;
             // Round 0 is a warm-up.
             if round > 0 {
                 times[index].push(nanos);
             }
         }
     }
-    let reference = times[0].clone();
-    times
-        .iter()
-        .map(|samples| {
-            let mut ratios: Vec<f64> = samples
-                .iter()
-                .zip(&reference)
-                .map(|(time, reference_time)| time / reference_time)
-                .collect();
-            LookupTiming { nanos: median(&mut samples.clone()), ratio: median(&mut ratios) }
-        })
-        .collect()
+    contestants.iter().zip(times).map(|((name, _), samples)| (*name, median(samples))).collect()
 }
 
-fn median(values: &mut [f64]) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values[values.len() / 2]
-}
-
-/// The medians of a subject's time relative to its baseline, and of the time itself.
-struct RelativeTime {
-    ratio: f64,
-    micros: f64,
-}
-
-/// Alternates both closures. Returns the median of subject / baseline time, and the subject's µs.
-fn compare_times(mut subject: impl FnMut(), mut baseline: impl FnMut()) -> RelativeTime {
-    let (mut ratios, mut micros) = (Vec::new(), Vec::new());
-    for _ in 0..2 * ROUNDS + 1 {
-        let start = cpu_time();
-        subject();
-        let middle = cpu_time();
-        baseline();
-        let end = cpu_time();
-        let subject_seconds = (middle - start).as_secs_f64();
-        ratios.push(subject_seconds / (end - middle).as_secs_f64().max(1e-9));
-        micros.push(subject_seconds * 1e6);
-    }
-    RelativeTime { ratio: median(&mut ratios), micros: median(&mut micros) }
+/// Alternates both closures, and compares their median times.
+fn compare_times(
+    name: String,
+    mut ours: impl FnMut(),
+    baseline_name: &str,
+    mut baseline: impl FnMut(),
+) -> Measurement {
+    let round = |_| (time_ms(&mut ours).elapsed_ms, time_ms(&mut baseline).elapsed_ms);
+    let (our_ms, baseline_ms): (Vec<f64>, Vec<f64>) = (0..2 * ROUNDS + 1).map(round).unzip();
+    Measurement::new(name, median(our_ms) * 1e3, "µs")
+        .against(&Peer::baseline(baseline_name), median(baseline_ms) * 1e3)
 }
 
 /// Table population as written in the Maglev paper, from each node's (offset, skip).
@@ -373,61 +333,45 @@ fn plain_maglev(size: u32, permutations: &[Permutation]) -> Vec<u32> {
     }
 }
 
-/// Runs the benchmarks and returns whether all of them met their targets.
-pub(crate) fn bench_placement() -> bool {
-    let mut passed = true;
-    // `max_ratio` is this project's target for our ring's lookup time over the reference's.
+pub(crate) fn run() {
     for (nodes, max_ratio) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
-        let all = contestants(nodes);
-        let timings = time_lookups(&all);
-        println!("{nodes} nodes, {VNODES} vnodes each            ns/lookup    vs reference");
-        for ((name, _), LookupTiming { nanos, ratio }) in all.iter().zip(&timings) {
-            println!("  {name:<42} {nanos:>9.1} {ratio:>15.2}");
-        }
-        let ratio_of = |name: &str| {
-            all.iter()
-                .zip(&timings)
-                .find(|((contestant, _), _)| contestant.starts_with(name))
-                .map_or(1.0, |(_, timing)| timing.ratio)
-        };
-        let ring = ratio_of("ring");
-        passed &= report_target(
-            &format!("a lookup on the ring, {nodes} nodes"),
-            &format!("{ring:.2}"),
-            &format!("at most {max_ratio:.2} of the reference"),
-            ring <= max_ratio,
-        );
-        let published = ["hashring", "consistent_hash_ring", "conhash", "hash-rings"];
-        let fastest = all
-            .iter()
-            .zip(&timings)
-            .filter(|((name, _), _)| published.iter().any(|prefix| name.starts_with(prefix)))
-            .map(|(_, timing)| timing.ratio)
-            .fold(f64::MAX, f64::min);
-        passed &= report_target(
-            "the fastest published ring takes",
-            &format!("{:.1} times ours", fastest / ring),
-            "at least 4 times",
-            fastest / ring >= 4.0,
-        );
-        let vs_reference_replicas =
-            ratio_of("three replicas: ring") / ratio_of("three replicas: reference");
-        let vs_reference_lookup = ratio_of("three replicas: ring");
-        passed &= report_target(
-            "three distinct replicas",
-            &format!("{vs_reference_lookup:.2}"),
-            &format!(
-                "at most 2x a reference lookup ({vs_reference_replicas:.2}x its replica lookup)"
-            ),
-            vs_reference_lookup <= 2.0,
-        );
+        bench_lookups(nodes, max_ratio);
     }
-    passed &= bench_joins();
-    passed & bench_maglev_tables()
+    bench_joins();
+    bench_maglev_tables();
 }
 
-fn bench_joins() -> bool {
-    let mut passed = true;
+/// `max_ratio` is the target for our ring's lookup time over the reference's.
+fn bench_lookups(nodes: u32, max_ratio: f64) {
+    let nanos = time_lookups(&contestants(nodes));
+    let lookup = |name: &str| {
+        Measurement::new(format!("Lookup among {nodes} nodes, {name}"), nanos[name], "ns")
+    };
+    let crate_of = |contestant: &'static str| contestant.split(',').next().unwrap_or(contestant);
+
+    let (fastest_ring, fastest_nanos) = nanos
+        .iter()
+        .filter(|(name, _)| PUBLISHED_RINGS.contains(&crate_of(name)))
+        .min_by(|(_, one), (_, other)| one.total_cmp(other))
+        .expect("published rings take part");
+    let fastest_crate = linked_crate(crate_of(fastest_ring));
+    lookup("ring").against(&fastest_crate, *fastest_nanos).ratio_at_most(0.25).report();
+
+    let reference = Peer::baseline("Sorted array");
+    lookup("ring").against(&reference, nanos["reference"]).ratio_at_most(max_ratio).report();
+    let replicas = lookup("three replicas on the ring");
+    replicas.clone().against(&reference, nanos["reference"]).ratio_at_most(2.0).report();
+    let replica_reference = Peer::baseline("Three replicas in a sorted array");
+    replicas.against(&replica_reference, nanos["three replicas in the reference"]).report();
+
+    lookup("jump").against(&linked_crate("jumphash"), nanos["jumphash"]).report();
+    lookup("maglev").against(&linked_crate("maglev"), nanos["maglev, mix"]).report();
+    for strategy in ["modulo", "slots", "anchor", "rendezvous"] {
+        lookup(strategy).report();
+    }
+}
+
+fn bench_joins() {
     for nodes in [10_u32, 100, 1_000] {
         let sorted = ReferenceRing::new(nodes);
         let ring = with_nodes(Ring::new(VNODES), nodes);
@@ -435,36 +379,24 @@ fn bench_joins() -> bool {
         // Cloning is excluded from the timing, as is freeing (hence `forget`). Computing the points
         // is included, and so is updating the bucket index with which our ring speeds up lookups.
         let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
-        let RelativeTime { ratio, micros } = compare_times(
+        let join = compare_times(
+            format!("One node joins a ring of {nodes}"),
             || {
                 if let Some(mut ring) = copies.pop() {
                     ring.join(black_box(&new_node));
                     std::mem::forget(black_box(ring));
                 }
             },
+            "Sorted merge",
             || std::mem::forget(black_box(sorted.merged(&ReferenceRing::points(black_box(nodes))))),
         );
-        let (label, measured) = (
-            format!("one node joins {nodes}, index included"),
-            format!("{micros:.0} µs, {ratio:.2}"),
-        );
-        if nodes < 1_000 {
-            // No target for small rings, where hashing the new points dominates.
-            println!("{label:<44} {measured:>16}   of a plain sorted merge");
-        } else {
-            passed &= report_target(
-                &label,
-                &measured,
-                "within 1.5 of a plain sorted merge",
-                ratio <= 1.5,
-            );
-        }
+        // Small rings have no target, because hashing the new points dominates there.
+        let join = if nodes < 1_000 { join } else { join.ratio_at_most(1.5) };
+        join.report();
     }
-    passed
 }
 
-fn bench_maglev_tables() -> bool {
-    let mut passed = true;
+fn bench_maglev_tables() {
     for (nodes, size) in [(10_u32, 65_537_u32), (100, 65_537), (1_000, 65_537), (100, 655_373)] {
         let permutations: Vec<Permutation> = (0..nodes)
             .map(|node| {
@@ -476,16 +408,12 @@ fn bench_maglev_tables() -> bool {
             })
             .collect();
         let weights = vec![NODE_WEIGHT; nodes as usize];
-        let RelativeTime { ratio, micros } = compare_times(
+        let population = compare_times(
+            format!("Maglev table of {size} slots for {nodes} nodes"),
             || drop(black_box(populate(size, black_box(&permutations), &weights))),
+            "The paper's algorithm",
             || drop(black_box(plain_maglev(size, black_box(&permutations)))),
         );
-        passed &= report_target(
-            &format!("maglev's table, {nodes} nodes, {size} slots"),
-            &format!("{micros:.0} µs, {ratio:.2}"),
-            "at most 1.2x the paper's algorithm",
-            ratio <= 1.2,
-        );
+        population.ratio_at_most(1.2).report();
     }
-    passed
 }

@@ -10,6 +10,7 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
 use serde::Deserialize;
 use shardlab::check::{ABSENT, History, Input, OPEN, Output, Symbol, Verdict};
+use shardlab_bench_report::Peer;
 
 use crate::check::TimedVerdict;
 
@@ -76,7 +77,16 @@ impl Drop for Porcupine {
     }
 }
 
-pub(crate) fn local_checkout() -> Option<PathBuf> {
+/// Porcupine, at the version that the driver is built with.
+pub(crate) fn peer() -> Peer {
+    let (_, requirement) =
+        include_str!("../porcupine/go.mod").split_once(MODULE).expect("go.mod names Porcupine");
+    let pinned_version = requirement.trim().trim_start_matches('v');
+    let version = if local_checkout().is_some() { "(local checkout)" } else { pinned_version };
+    Peer::project("Porcupine", version)
+}
+
+fn local_checkout() -> Option<PathBuf> {
     std::env::var_os(SOURCE_ENV_VAR).map(PathBuf::from)
 }
 

@@ -1,13 +1,13 @@
 //! Compares our Raft with raft-rs on three in-memory nodes and one thread.
 //!
 //! Proposes 100,000 16-byte entries in batches of 1 or 64, running to quiescence after each batch.
-//! There are no ticks, serialization or compaction. Reports process CPU time (best and median) and
+//! There are no ticks, serialization or compaction. Reports the CPU time of the fastest round, and
 //! message counts.
 //!
 //! raft-rs uses pre-vote, check-quorum, 256 in-flight messages of up to 1 MiB, no logging, and
 //! `batch_append` for batches.
 //!
-//! Two more benchmarks measure only our simulator, in events per second: with bare Raft nodes, and
+//! Two more benchmarks measure only our simulator, in time per event: with bare Raft nodes, and
 //! as a *session*, which runs a scenario with clients, invariant checks and metrics.
 
 use std::collections::VecDeque;
@@ -15,15 +15,15 @@ use std::rc::Rc;
 
 use raft::prelude::*;
 use raft::storage::MemStorage;
-use rustix::time::{ClockId, clock_gettime};
 use shardlab::LABS;
 use shardlab::base::{Duration, NodeId, Rng, Time};
 use shardlab::machine::{Context, Effect};
 use shardlab::raft as ours;
 use shardlab::session::benchmark::{RAFT_SCENARIO, run_events};
 use shardlab::sim::{DiskProfile, LinkProfile, World};
+use shardlab_bench_report::{Measurement, Peer};
 
-use crate::measure::{rate, report_target};
+use crate::measure::{best_nanos_per_event, cpu_seconds, linked_crate};
 
 const PROPOSALS: usize = 100_000;
 const ROUNDS: usize = 7;
@@ -31,14 +31,9 @@ const ENTRY_BYTES: usize = 16;
 /// Events per round of the session benchmark.
 const SESSION_EVENTS: u32 = 500_000;
 
-fn cpu_time() -> std::time::Duration {
-    let spent = clock_gettime(ClockId::ProcessCPUTime);
-    std::time::Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
-}
-
 #[derive(Clone, Copy, Debug)]
 struct Cost {
-    time: std::time::Duration,
+    seconds: f64,
     messages: u64,
 }
 
@@ -127,7 +122,7 @@ impl RaftRsCluster {
         cluster.nodes[0].campaign()?;
         cluster.run_until_idle()?;
         cluster.messages = 0;
-        let started = cpu_time();
+        let started = cpu_seconds();
         let mut done = 0;
         while done < PROPOSALS {
             let batch_len = batch_size.min(PROPOSALS - done);
@@ -142,12 +137,12 @@ impl RaftRsCluster {
                 "the raft-rs leader should have committed the batch"
             );
         }
-        let time = cpu_time() - started;
+        let seconds = cpu_seconds() - started;
         assert_eq!(
             cluster.committed_per_node, [PROPOSALS; 3],
             "every raft-rs node should have committed all entries"
         );
-        Ok(Cost { time, messages: cluster.messages })
+        Ok(Cost { seconds, messages: cluster.messages })
     }
 }
 
@@ -226,7 +221,7 @@ impl ShardlabCluster {
                     Effect::Send { to, message } => self.queue.push_back((id, to, message)),
                     Effect::Persist(write) => write.apply(durable),
                     Effect::SetTimer { timer: timer @ ours::Timer::Stored(_), .. } => {
-                        stored_timer = Some(timer)
+                        stored_timer = Some(timer);
                     }
                     Effect::SetTimer { .. } | Effect::CancelTimer(_) => {}
                     Effect::Fence | Effect::Reply { .. } | Effect::Trace(_) => {}
@@ -256,7 +251,7 @@ impl ShardlabCluster {
         cluster.with_node(0, |node, ctx| node.campaign(ctx));
         cluster.run_until_idle();
         cluster.messages = 0;
-        let started = cpu_time();
+        let started = cpu_seconds();
         let mut done = 0;
         while done < PROPOSALS {
             let batch_len = batch_size.min(PROPOSALS - done);
@@ -269,28 +264,42 @@ impl ShardlabCluster {
                 "the leader should have committed the batch"
             );
         }
-        let time = cpu_time() - started;
+        let seconds = cpu_seconds() - started;
         assert_eq!(
             cluster.committed_per_node, [PROPOSALS; 3],
             "every node should have committed all entries"
         );
-        Cost { time, messages: cluster.messages }
+        Cost { seconds, messages: cluster.messages }
     }
 }
 
 // --- Side by side --------------------------------------------------------------------------------
 
-/// The nanoseconds per proposal in the fastest and in the median round.
-struct ProposalNanos {
-    best: f64,
-    median: f64,
-}
+/// Runs both implementations in turn, and reports their costs for one batch size.
+fn compare(batch_size: usize, max_time_ratio: f64) {
+    let round = |_| {
+        let peer_cost = RaftRsCluster::run(batch_size).expect("raft-rs failed");
+        (ShardlabCluster::run(batch_size), peer_cost)
+    };
+    let (our_costs, peer_costs): (Vec<Cost>, Vec<Cost>) = (0..ROUNDS).map(round).unzip();
+    let peer = Peer { name: "raft-rs".to_owned(), ..linked_crate("raft") };
 
-/// Best and median nanoseconds per proposal.
-fn nanos_per_proposal(costs: &mut [Cost]) -> ProposalNanos {
-    costs.sort_by_key(|cost| cost.time);
-    let per_proposal = |cost: &Cost| cost.time.as_nanos() as f64 / PROPOSALS as f64;
-    ProposalNanos { best: per_proposal(&costs[0]), median: per_proposal(&costs[costs.len() / 2]) }
+    let best_nanos = |costs: &[Cost]| {
+        let seconds = costs.iter().map(|cost| cost.seconds).fold(f64::INFINITY, f64::min);
+        seconds * 1e9 / PROPOSALS as f64
+    };
+    Measurement::new(format!("Proposal, in batches of {batch_size}"), best_nanos(&our_costs), "ns")
+        .against(&peer, best_nanos(&peer_costs))
+        .ratio_at_most(max_time_ratio)
+        .report();
+
+    // A batch may cost eight messages: for each of two followers, one round trip to append the
+    // entries and one to announce the commit.
+    let per_batch = |cost: Cost| cost.messages as f64 / PROPOSALS.div_ceil(batch_size) as f64;
+    Measurement::new(format!("Messages per batch of {batch_size}"), per_batch(our_costs[0]), "")
+        .against(&peer, per_batch(peer_costs[0]))
+        .at_most(8.0)
+        .report();
 }
 
 /// Simulates five nodes with network, disks and tracing, at one proposal per 200 µs. Returns the
@@ -322,7 +331,7 @@ fn simulate_cluster(proposals: u64) -> u64 {
     let is_leader = |node: &NodeId| {
         world.machine(*node).is_some_and(|machine| machine.role() == ours::Role::Leader)
     };
-    let Some(leader) = (0..5).map(NodeId).find(is_leader) else { return 0 };
+    let leader = (0..5).map(NodeId).find(is_leader).expect("a leader should be elected");
     let mut events = Vec::new();
     for number in 0..proposals {
         let command = entry_payload(number as usize);
@@ -340,60 +349,19 @@ fn simulate_cluster(proposals: u64) -> u64 {
     u64::from(world.next_event_seq())
 }
 
-/// Runs the Raft benchmarks and returns whether all met their targets.
-pub(crate) fn raft() -> bool {
-    println!("raft: three nodes in memory, 16-byte entries, 100,000 proposals, vs raft-rs 0.7.0");
-    let mut passed = true;
-    // A batch may cost eight messages: for each of two followers, one round trip to append the
-    // entries and one to announce the commit.
-    for (batch, max_cpu_ratio, max_messages_per_proposal) in [(1, 0.5, 8.0), (64, 0.7, 0.125)] {
-        let (mut peer_costs, mut our_costs) = (Vec::new(), Vec::new());
-        for _ in 0..ROUNDS {
-            match RaftRsCluster::run(batch) {
-                Ok(cost) => peer_costs.push(cost),
-                Err(error) => {
-                    eprintln!("raft-rs: {error}");
-                    return false;
-                }
-            }
-            our_costs.push(ShardlabCluster::run(batch));
-        }
-        let ProposalNanos { best: our_best, median: our_median } =
-            nanos_per_proposal(&mut our_costs);
-        let ProposalNanos { best: peer_best, median: peer_median } =
-            nanos_per_proposal(&mut peer_costs);
-        let ratio = our_best / peer_best;
-        let target = format!(
-            "at most {max_cpu_ratio}: best {:.0} ns per proposal against {:.0}, median {:.0} against {:.0}",
-            our_best, peer_best, our_median, peer_median
-        );
-        let name = format!("  {batch} at a time, CPU against raft-rs");
-        passed &= report_target(&name, &format!("{ratio:.2}"), &target, ratio <= max_cpu_ratio);
-        let per_proposal = our_costs[0].messages as f64 / PROPOSALS as f64;
-        let peer = peer_costs[0].messages as f64 / PROPOSALS as f64;
-        let target = format!("at most {max_messages_per_proposal}; raft-rs {peer:.4}");
-        let name = format!("  {batch} at a time, messages per proposal");
-        // The last batch is partial but still costs a full batch's eight messages.
-        let slack = 8.0 / PROPOSALS as f64;
-        passed &= report_target(
-            &name,
-            &format!("{per_proposal:.4}"),
-            &target,
-            per_proposal <= max_messages_per_proposal + slack,
-        );
+pub(crate) fn run() {
+    compare(/* batch_size */ 1, /* max_time_ratio */ 0.28);
+    compare(/* batch_size */ 64, /* max_time_ratio */ 0.7);
+    for (name, nanos) in [
+        ("Event of five simulated nodes", best_nanos_per_event(|| simulate_cluster(20_000))),
+        ("Event of a session with five nodes", session_nanos_per_event()),
+    ] {
+        Measurement::new(name, nanos, "ns").at_most(1_000.0).report();
     }
-    // `rate` gives the best events per second over several rounds.
-    let rate = rate(|| simulate_cluster(20_000));
-    let measured = format!("{:.2} M events/s", rate / 1e6);
-    let target = "1 M/s at least, with network, disk and trace";
-    passed &= report_target("  a simulated cluster of five nodes", &measured, target, rate >= 1e6);
-    let rate = session_rate();
-    let measured = format!("{:.2} M events/s", rate / 1e6);
-    let target = "at least 1 M/s, including clients, stores, invariants and metrics";
-    passed & report_target("  a session of five nodes", &measured, target, rate >= 1e6)
 }
 
-/// Events per second of a full Raft session, configured as in the web app.
-pub(crate) fn session_rate() -> f64 {
-    rate(|| u64::from(run_events(LABS, RAFT_SCENARIO, SESSION_EVENTS).event_count()))
+/// The time per event of a full Raft session, configured as in the page.
+pub(crate) fn session_nanos_per_event() -> f64 {
+    let simulate = || u64::from(run_events(LABS, RAFT_SCENARIO, SESSION_EVENTS).event_count());
+    best_nanos_per_event(simulate)
 }

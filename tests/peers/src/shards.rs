@@ -3,9 +3,13 @@
 use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab::session::benchmark::run_events;
+use shardlab_bench_report::Measurement;
 
-use crate::measure::rate;
+use crate::measure::best_nanos_per_event;
 use crate::seek::measure_seeks;
+
+/// One and a half million events per second.
+const MAX_NANOS_PER_EVENT: f64 = 1e9 / 1.5e6;
 
 /// Traffic is sized so that one minute stays within the simulator's limit on events per run.
 const SCENARIO: &str = "\
@@ -18,26 +22,26 @@ at 2s move s3 to g7
 end 60s
 ";
 
-/// Prints the measurements and returns whether seeks to random times met their latency target.
 /// The page takes checkpoints of the simulation so that it can seek; the CLI does not.
-pub(crate) fn shards() -> bool {
+pub(crate) fn run() {
     let max_events = u32::MAX;
     let mut session = run_events(LABS, SCENARIO, max_events);
     // `frontier_time` is the furthest time simulated.
     assert_eq!(session.frontier_time(), session.end(), "the run should not be truncated");
-    let events = session.event_count();
-    println!(
-        "shards: a minute of 100 groups and 1,000 shards on three machines, 50 clients, {events} events"
-    );
-    let seeks_passed = measure_seeks(&mut session);
+    measure_seeks(&mut session);
     drop(session);
-    let with_checkpoints = rate(|| u64::from(run_events(LABS, SCENARIO, max_events).event_count()));
-    let without_checkpoints = rate(|| {
+
+    let with_checkpoints =
+        best_nanos_per_event(|| u64::from(run_events(LABS, SCENARIO, max_events).event_count()));
+    let without_checkpoints = best_nanos_per_event(|| {
         let mut session = Session::open(LABS, SCENARIO);
         session.run_to_end();
         u64::from(session.event_count())
     });
-    println!("  with checkpoints (page)     {:.2} M events/s", with_checkpoints / 1e6);
-    println!("  without checkpoints (CLI)   {:.2} M events/s", without_checkpoints / 1e6);
-    seeks_passed
+    for (name, nanos) in [
+        ("Event, with checkpoints as in the page", with_checkpoints),
+        ("Event, without checkpoints as in the CLI", without_checkpoints),
+    ] {
+        Measurement::new(name, nanos, "ns").at_most(MAX_NANOS_PER_EVENT).report();
+    }
 }

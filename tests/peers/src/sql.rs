@@ -1,67 +1,35 @@
 //! Compares SQL on one and eight shards with SQLite and DuckDB.
 //!
 //! All engines hold the same 1,000,000 orders and 100,000 users in memory and use one thread.
-//! Each round runs every engine once, and the result is the median per-round ratio of CPU times.
-//! Point lookups are measured both prepared and unprepared, and read every column.
-//!
-//! `OrdersBenchmark::new(n)` loads a cluster of `n` shards. DuckDB is skipped if it is unavailable.
+//! Each round runs every engine once, and the median round counts. Point lookups are measured both
+//! prepared and unprepared, and read every column.
 
 use rusqlite::Connection;
-use rustix::time::{ClockId, clock_gettime};
 use shardlab::sql::benchmark::{OrdersBenchmark, QUERIES};
+use shardlab::sql::value::Row;
 use shardlab::sql::{Cluster, Dialect, Value, csv};
+use shardlab_bench_report::{Measurement, Peer, geometric_mean};
 
 use crate::duckdb::DuckDb;
-use crate::measure::report_target;
+use crate::measure::{Timed, median_after_warmup, time_ms};
 
 const USERS: i64 = 100_000;
 const LOOKUPS: i64 = 10_000;
 const ROUNDS: usize = 9;
 const ORDER_COLUMNS: usize = 6;
+const AMOUNT_COLUMN: usize = 3;
 
 const TABLES: &str = "
     create table users (id integer primary key, country text, email text);
     create table orders (id integer primary key, user_id integer, product_id integer, amount integer, status text,
         created_at integer);";
 
-/// The result of some work, and the CPU time that it took.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Timed<T> {
-    pub(crate) elapsed_ms: f64,
-    pub(crate) result: T,
-}
-
-/// Returns thread CPU milliseconds and the result of `work`.
-pub(crate) fn time_ms<T>(work: impl FnOnce() -> T) -> Timed<T> {
-    let now = || {
-        let spent = clock_gettime(ClockId::ThreadCPUTime);
-        spent.tv_sec as f64 * 1e3 + spent.tv_nsec as f64 / 1e6
-    };
-    let before = now();
-    let result = work();
-    Timed { elapsed_ms: now() - before, result }
-}
-
-/// The median of all rounds but the first, which warms up.
-pub(crate) fn median_after_warmup(times: &[f64]) -> f64 {
-    let mut times = times[1..].to_vec();
-    times.sort_by(f64::total_cmp);
-    times[times.len() / 2]
-}
-
-/// Median of the per-round ratios.
-fn median_ratio(numerator: &[f64], denominator: &[f64]) -> f64 {
-    median_after_warmup(
-        &numerator
-            .iter()
-            .zip(denominator)
-            .map(|(numerator, denominator)| numerator / denominator)
-            .collect::<Vec<_>>(),
-    )
+pub(crate) fn sqlite_peer() -> Peer {
+    Peer::project("SQLite", rusqlite::version())
 }
 
 /// Returns the result rows, formatted for comparison.
-fn query_sqlite(sqlite: &Connection, query: &str) -> Vec<String> {
+pub(crate) fn query_sqlite(sqlite: &Connection, query: &str) -> Vec<String> {
     let mut statement = sqlite.prepare_cached(query).expect("failed to prepare the query");
     let width = statement.column_count();
     let mut rows = statement.query([]).expect("query failed");
@@ -78,7 +46,7 @@ fn query_sqlite(sqlite: &Connection, query: &str) -> Vec<String> {
     all
 }
 
-fn query_shardlab(cluster: &mut Cluster, query: &str) -> Vec<String> {
+pub(crate) fn query_shardlab(cluster: &mut Cluster, query: &str) -> Vec<String> {
     let reply = cluster.run(query).expect("query failed").remove(0);
     let value = |value: &Value| match value {
         Value::Numeric(number) => format!("{:.3}", number.to_f64()),
@@ -130,130 +98,136 @@ pub(crate) fn mean_query_ms() -> f64 {
             *best = best.min(elapsed_ms);
         }
     }
-    best_ms.iter().product::<f64>().powf(1.0 / best_ms.len() as f64)
+    geometric_mean(best_ms)
 }
 
-/// Runs the comparison and returns whether every time ratio is within its limit.
-pub(crate) fn sql() -> bool {
-    let (OrdersBenchmark(mut single), OrdersBenchmark(mut sharded)) =
-        (OrdersBenchmark::new(1), OrdersBenchmark::new(8));
-    let (sqlite, mut duck) =
-        (Connection::open_in_memory().expect("failed to open SQLite"), DuckDb::new());
-    copy_tables(&mut single, &sqlite, &mut duck);
-    println!("SQL vs SQLite {}, single-thread CPU time", rusqlite::version());
-    let mut passed = true;
-    let mut compare = |label: &str, ours: &[f64], baseline: &[f64], max_ratio: f64| {
-        let (ratio, target) = (
-            median_ratio(ours, baseline),
-            format!("{max_ratio:.2}x at most; {:.1} ms", median_after_warmup(baseline)),
-        );
-        passed &= report_target(
-            &format!("  {label}"),
-            &format!("{ratio:.2}x"),
-            &target,
-            ratio <= max_ratio,
-        );
+/// The databases, which all hold the same rows.
+struct Engines {
+    one_shard: Cluster,
+    eight_shards: Cluster,
+    sqlite: Connection,
+    duckdb: Option<DuckDb>,
+}
+
+pub(crate) fn run() {
+    let mut engines = Engines {
+        one_shard: OrdersBenchmark::new(1).0,
+        eight_shards: OrdersBenchmark::new(8).0,
+        sqlite: Connection::open_in_memory().expect("failed to open SQLite"),
+        duckdb: DuckDb::start_or_skip(),
     };
+    copy_tables(&mut engines.one_shard, &engines.sqlite, &mut engines.duckdb);
+    engines.compare_lookups("by key", "id", /* max_ratio */ 0.5);
+    engines.compare_lookups("by index", "user_id", /* max_ratio */ 1.0);
     for (label, query) in QUERIES {
+        engines.compare_query(label, query);
+    }
+}
+
+impl Engines {
+    fn compare_query(&mut self, label: &str, query: &str) {
         let [mut sqlite_ms, mut single_ms, mut sharded_ms, mut duckdb_ms] =
             [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
-            let Timed { elapsed_ms: time, result: mut expected } =
-                time_ms(|| query_sqlite(&sqlite, query));
-            sqlite_ms.push(time);
-            expected.sort_unstable();
-            for (cluster, times) in [(&mut single, &mut single_ms), (&mut sharded, &mut sharded_ms)]
+            let mut expected = time_ms(|| query_sqlite(&self.sqlite, query));
+            sqlite_ms.push(expected.elapsed_ms);
+            expected.result.sort_unstable();
+            for (cluster, times) in
+                [(&mut self.one_shard, &mut single_ms), (&mut self.eight_shards, &mut sharded_ms)]
             {
-                let Timed { elapsed_ms: time, result: mut rows } =
-                    time_ms(|| query_shardlab(cluster, query));
-                times.push(time);
-                rows.sort_unstable();
-                assert!(rows == expected, "{query}: the answers differ");
+                let mut ours = time_ms(|| query_shardlab(cluster, query));
+                times.push(ours.elapsed_ms);
+                ours.result.sort_unstable();
+                assert!(ours.result == expected.result, "{query}: the answers differ");
             }
-            duckdb_ms.extend(duck.as_mut().map(|duck| duck.query(query).elapsed_ms));
+            duckdb_ms.extend(self.duckdb.as_mut().map(|duckdb| duckdb.query(query).elapsed_ms));
         }
-        println!("{label}: {:.1} ms", median_after_warmup(&single_ms));
-        compare("one shard vs SQLite", &single_ms, &sqlite_ms, 0.10);
-        if duck.is_some() {
-            compare("one shard vs DuckDB", &single_ms, &duckdb_ms, 1.0);
-        }
-        compare("eight shards vs one", &sharded_ms, &single_ms, 1.2);
-    }
-    for (label, column, max_ratio) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
-        // A prime stride scatters the lookups over the key range.
-        let keys = || (0..LOOKUPS).map(|index| 1 + index * 7_919 % USERS);
-        let text = format!("select * from orders where {column} = $1");
-        let literal_queries: Vec<String> =
-            keys().map(|key| text.replace("$1", &key.to_string())).collect();
-        let (mut sqlite_prepared, prepared) = (
-            sqlite.prepare(&text).expect("failed to prepare the query"),
-            single.prepare(&text).expect("failed to prepare the query"),
-        );
-        // Reads every column, as our engine does, and counts the rows in which all reads succeed.
-        let count_complete_rows = |mut rows: rusqlite::Rows<'_>| {
-            let mut count = 0;
-            while let Some(row) = rows.next().expect("row access failed") {
-                let columns_read =
-                    (0..ORDER_COLUMNS).filter(|index| row.get_ref(*index).is_ok()).count();
-                count += usize::from(columns_read == ORDER_COLUMNS);
-            }
-            count
+
+        let report = |name: &str, our_ms: &[f64], peer: &Peer, peer_ms: &[f64], max_ratio| {
+            Measurement::new(name, median_after_warmup(our_ms), "ms")
+                .against(peer, median_after_warmup(peer_ms))
+                .ratio_at_most(max_ratio)
+                .report();
         };
-        let mut times = [const { Vec::new() }; 4];
-        for _ in 0..=ROUNDS {
-            // Milliseconds and row count of: SQLite prepared, ours prepared, SQLite unprepared and
-            // ours unprepared.
-            let variants: [Timed<usize>; 4] = [
-                time_ms(|| {
-                    keys()
-                        .map(|key| {
-                            count_complete_rows(sqlite_prepared.query([key]).expect("query failed"))
-                        })
-                        .sum()
-                }),
-                time_ms(|| {
-                    keys()
-                        .map(|key| single.execute(&prepared, key).expect("query failed").len())
-                        .sum()
-                }),
-                time_ms(|| {
-                    literal_queries
-                        .iter()
-                        .map(|query| {
-                            count_complete_rows(
-                                sqlite
-                                    .prepare(query)
-                                    .expect("failed to prepare the query")
-                                    .query([])
-                                    .expect("query failed"),
-                            )
-                        })
-                        .sum()
-                }),
-                time_ms(|| {
-                    literal_queries
-                        .iter()
-                        .map(|query| single.run(query).expect("query failed")[0].rows.len())
-                        .sum()
-                }),
-            ];
-            let expected_rows = variants[0].result;
-            assert!(
-                variants.iter().all(|variant| variant.result == expected_rows),
-                "{label}: {variants:?}"
-            );
-            times
-                .iter_mut()
-                .zip(variants)
-                .for_each(|(series, variant)| series.push(variant.elapsed_ms));
+        let name = format!("Query: {label}");
+        report(&name, &single_ms, &sqlite_peer(), &sqlite_ms, 0.1);
+        if let Some(duckdb) = &self.duckdb {
+            report(&name, &single_ms, &duckdb.peer, &duckdb_ms, 1.0);
         }
-        let [sqlite_prepared_ms, prepared_ms, sqlite_unprepared_ms, unprepared_ms] = times;
-        let unprepared_ratio = median_ratio(&unprepared_ms, &sqlite_unprepared_ms);
-        println!(
-            "{LOOKUPS} lookups {label}: {:.1} ms; unprepared {unprepared_ratio:.2}x of SQLite's",
-            median_after_warmup(&prepared_ms)
-        );
-        compare("prepared, vs SQLite", &prepared_ms, &sqlite_prepared_ms, max_ratio);
+        let name = format!("{name}, on eight shards");
+        report(&name, &sharded_ms, &Peer::baseline("One shard"), &single_ms, 1.2);
     }
-    passed
+
+    fn compare_lookups(&mut self, label: &str, column: &str, max_ratio: f64) {
+        let (cluster, sqlite) = (&mut self.one_shard, &self.sqlite);
+        // A prime stride scatters the lookups over the key range.
+        let keys: Vec<i64> = (0..LOOKUPS).map(|index| 1 + index * 7_919 % USERS).collect();
+        let text = format!("select * from orders where {column} = $1");
+
+        let our_query = cluster.prepare(&text).expect("failed to prepare the query");
+        let mut sqlite_query = sqlite.prepare(&text).expect("failed to prepare the query");
+        let prepared = time_lookups(
+            &format!("Prepared lookup {label}"),
+            &keys,
+            |key| total_amount(&cluster.execute(&our_query, *key).expect("query failed")),
+            |key| total_sqlite_amount(sqlite_query.query([key]).expect("query failed")),
+        );
+        prepared.ratio_at_most(max_ratio).report();
+
+        let queries: Vec<String> =
+            keys.iter().map(|key| text.replace("$1", &key.to_string())).collect();
+        let unprepared = time_lookups(
+            &format!("Unprepared lookup {label}"),
+            &queries,
+            |query| total_amount(&cluster.run(query).expect("query failed")[0].rows),
+            |query| {
+                let mut query = sqlite.prepare(query).expect("failed to prepare the query");
+                total_sqlite_amount(query.query([]).expect("query failed"))
+            },
+        );
+        unprepared.report();
+    }
+}
+
+/// Times the lookups on both engines. Each function runs one lookup and returns the total amount of
+/// the orders that it found, on which the engines must agree.
+fn time_lookups<T>(
+    name: &str,
+    lookups: &[T],
+    mut on_shardlab: impl FnMut(&T) -> i64,
+    mut on_sqlite: impl FnMut(&T) -> i64,
+) -> Measurement {
+    let (mut our_ms, mut sqlite_ms) = (Vec::new(), Vec::new());
+    for _ in 0..=ROUNDS {
+        let expected = time_ms(|| lookups.iter().map(&mut on_sqlite).sum::<i64>());
+        let ours = time_ms(|| lookups.iter().map(&mut on_shardlab).sum::<i64>());
+        assert_eq!(ours.result, expected.result, "{name}: the answers differ");
+        our_ms.push(ours.elapsed_ms);
+        sqlite_ms.push(expected.elapsed_ms);
+    }
+    let micros_each = |times_ms| median_after_warmup(times_ms) * 1e3 / lookups.len() as f64;
+    Measurement::new(name, micros_each(&our_ms), "µs")
+        .against(&sqlite_peer(), micros_each(&sqlite_ms))
+}
+
+fn total_amount(orders: &[Row]) -> i64 {
+    let amount = |order: &Row| match order[AMOUNT_COLUMN] {
+        Value::Integer(amount) => amount,
+        _ => panic!("an amount is not an integer"),
+    };
+    orders.iter().map(amount).sum()
+}
+
+/// Reads every column, because our engine also returns whole rows.
+fn total_sqlite_amount(mut orders: rusqlite::Rows<'_>) -> i64 {
+    let mut total = 0;
+    while let Some(order) = orders.next().expect("row access failed") {
+        for column in 0..ORDER_COLUMNS {
+            let value = order.get_ref(column).expect("column index out of range");
+            if column == AMOUNT_COLUMN {
+                total += value.as_i64().expect("an amount is not an integer");
+            }
+        }
+    }
+    total
 }

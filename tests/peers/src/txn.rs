@@ -1,7 +1,7 @@
 //! Three benchmarks: the transaction engine against a plain `BTreeMap`, serializable against
 //! repeatable read, and the running time of the isolation checker.
 //!
-//! Reports the median per-round ratio of CPU times. Reads and writes run in transactions of ten
+//! Reports the CPU time of the median round. Reads and writes run in transactions of ten
 //! statements. SIBENCH (Cahill, Röhm and Fekete, 2008) is half scans and half updates; the bank
 //! workload reads and updates two accounts. Both run eight transactions concurrently.
 //!
@@ -20,9 +20,10 @@ use shardlab::isolation::{
     Assignment, Engine, Filter, IsolationLevel, KeyValue, ResumedStatement, Statement,
     StatementOutput, StatementStatus, TransactionId,
 };
+use shardlab_bench_report::{Measurement, Peer, median};
 
-use crate::check::thread_cpu_seconds;
-use crate::measure::report_target;
+use crate::isolation::report_checker;
+use crate::measure::cpu_seconds;
 
 const ROUNDS: usize = 9;
 /// Rounds when the allowed ratio is near 1: a 10% difference between 10 ms runs needs many samples.
@@ -35,71 +36,49 @@ const INTERLEAVED_TXNS: u64 = 20_000;
 const CONCURRENCY: usize = 8;
 /// Accounts in the bank workload.
 const ACCOUNTS: i64 = 1_000;
-const CHECKED_TXNS: u32 = 100_000;
 const ACCESSES_PER_TXN: u32 = 4;
 /// In parts per million.
 const FIFTY_PERCENT: u32 = 500_000;
 
-/// Runs the benchmarks and returns whether they met all targets.
-pub(crate) fn txn() -> bool {
-    println!("txn: {ROWS} rows in memory; {STATEMENTS_PER_TXN} statements in each transaction");
-    let mut passed = true;
-    for (label, max_ratio, measured, baseline) in [
-        ("reads of a row vs a BTreeMap", 2.5, reads as fn() -> f64, map_reads as fn() -> f64),
-        ("writes of a row vs a BTreeMap", 2.5, writes, map_writes),
-        ("scans of 100 rows vs a BTreeMap", 2.0, scans, map_scans),
-        ("ranges of 100 keys vs a BTreeMap", 2.0, ranges, map_ranges),
-        (
-            "SIBENCH, serializable vs repeatable read",
-            1.1,
-            || sibench(IsolationLevel::Serializable),
-            || sibench(IsolationLevel::RepeatableRead),
-        ),
-        (
-            "bank, serializable vs repeatable read",
-            1.1,
-            || bank(IsolationLevel::Serializable),
-            || bank(IsolationLevel::RepeatableRead),
-        ),
-    ] {
-        let rounds = if max_ratio < 1.5 { TIGHT_TARGET_ROUNDS } else { ROUNDS };
-        let ratio = median((0..rounds).map(|_| measured() / baseline()).collect());
-        passed &= report_target(
-            label,
-            &format!("{ratio:.3}"),
-            &format!("at most {max_ratio}"),
-            ratio <= max_ratio,
-        );
-    }
-    let (small_seconds, large_seconds) =
-        (time_checker(CHECKED_TXNS / 10), time_checker(CHECKED_TXNS));
-    let label = format!("checking {CHECKED_TXNS} transactions of {ACCESSES_PER_TXN} accesses");
-    passed &= report_target(
-        &label,
-        &format!("{large_seconds:.2} s"),
-        "at most 2 s",
-        large_seconds <= 2.0,
-    );
-    let growth = large_seconds / small_seconds;
-    passed
-        & report_target(
-            "growth",
-            &format!("{growth:.1}"),
-            "at most 15x for 10x the input",
-            growth <= 15.0,
-        )
+pub(crate) fn run() {
+    let map = Peer::baseline("`BTreeMap`");
+    compare("Reads of one row", ROUNDS, reads, &map, map_reads).ratio_at_most(2.5).report();
+    compare("Writes of one row", ROUNDS, writes, &map, map_writes).ratio_at_most(2.5).report();
+    compare("Scans of 100 rows", ROUNDS, scans, &map, map_scans).ratio_at_most(2.0).report();
+    compare("Ranges of 100 keys", ROUNDS, ranges, &map, map_ranges).ratio_at_most(2.0).report();
+    compare_levels("SIBENCH, serializable", sibench);
+    compare_levels("Bank, serializable", bank);
+    report_checker("Exact isolation check", time_checker);
 }
 
-fn median(mut ratios: Vec<f64>) -> f64 {
-    ratios.sort_by(f64::total_cmp);
-    ratios[ratios.len() / 2]
+fn compare_levels(name: &str, workload: fn(IsolationLevel) -> f64) {
+    let serializable = || workload(IsolationLevel::Serializable);
+    let repeatable_read = || workload(IsolationLevel::RepeatableRead);
+    let peer = Peer::baseline("Repeatable read");
+    compare(name, TIGHT_TARGET_ROUNDS, serializable, &peer, repeatable_read)
+        .ratio_at_most(1.1)
+        .report();
+}
+
+/// Alternates between two workloads, and compares their median times.
+fn compare(
+    name: &str,
+    rounds: usize,
+    workload: impl Fn() -> f64,
+    peer: &Peer,
+    peer_workload: impl Fn() -> f64,
+) -> Measurement {
+    let (our_seconds, peer_seconds): (Vec<f64>, Vec<f64>) =
+        (0..rounds).map(|_| (workload(), peer_workload())).unzip();
+    Measurement::new(name, median(our_seconds) * 1e3, "ms")
+        .against(peer, median(peer_seconds) * 1e3)
 }
 
 /// CPU seconds of `work`, excluding setup and drop.
 fn timed<T>(mut state: T, work: impl FnOnce(&mut T)) -> f64 {
-    let started = thread_cpu_seconds();
+    let started = cpu_seconds();
     work(&mut state);
-    let elapsed = thread_cpu_seconds() - started;
+    let elapsed = cpu_seconds() - started;
     drop(black_box(state));
     elapsed
 }
@@ -113,7 +92,11 @@ fn preloaded_map() -> BTreeMap<i64, i64> {
 }
 
 /// Runs transactions serially, drawing statements from `next`.
-fn run(engine: &mut Engine, transactions: u64, mut next: impl FnMut(&mut Rng) -> Statement) {
+fn run_serially(
+    engine: &mut Engine,
+    transactions: u64,
+    mut next: impl FnMut(&mut Rng) -> Statement,
+) {
     let mut rng = Rng::derive(15, 60);
     for txn_index in 0..transactions {
         let id = engine.begin(IsolationLevel::RepeatableRead);
@@ -135,7 +118,7 @@ fn random_key(rng: &mut Rng) -> i64 {
 
 fn reads() -> f64 {
     timed(preloaded_engine(), |engine| {
-        run(engine, TRANSACTIONS, |rng| Statement::Read(Filter::Key(random_key(rng))))
+        run_serially(engine, TRANSACTIONS, |rng| Statement::Read(Filter::Key(random_key(rng))))
     })
 }
 
@@ -150,7 +133,7 @@ fn map_reads() -> f64 {
 
 fn writes() -> f64 {
     timed(preloaded_engine(), |engine| {
-        run(engine, TRANSACTIONS, |rng| {
+        run_serially(engine, TRANSACTIONS, |rng| {
             Statement::Update(Filter::Key(random_key(rng)), Assignment::By(1))
         });
     })
@@ -170,7 +153,7 @@ fn map_writes() -> f64 {
 /// Range reads of 100 rows from a random key.
 fn ranges() -> f64 {
     timed(preloaded_engine(), |engine| {
-        run(engine, TRANSACTIONS / 10, |rng| {
+        run_serially(engine, TRANSACTIONS / 10, |rng| {
             Statement::Read(Filter::Range { first: random_key(rng), count: 100 })
         });
     })
@@ -190,7 +173,7 @@ fn map_ranges() -> f64 {
 /// Full scans of a 100-row table.
 fn scans() -> f64 {
     timed(Engine::new((0..100).map(|key| KeyValue::new(key, key))), |engine| {
-        run(engine, TRANSACTIONS / 10, |_| Statement::Read(Filter::All));
+        run_serially(engine, TRANSACTIONS / 10, |_| Statement::Read(Filter::All));
     })
 }
 
@@ -332,10 +315,10 @@ fn time_checker(count: u32) -> f64 {
     let history = TxnHistory { transactions: transactions.collect(), symbols };
     let round = |_| {
         // `check_exact` takes the accesses from `versions` and `reads`, not from `history`.
-        let started = thread_cpu_seconds();
+        let started = cpu_seconds();
         let report = check_exact(&history, &versions, &reads);
         assert!(report.anomalies.is_empty(), "{report:?}");
-        thread_cpu_seconds() - started
+        cpu_seconds() - started
     };
     (0..3).map(round).fold(f64::MAX, f64::min)
 }

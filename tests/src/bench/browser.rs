@@ -1,7 +1,7 @@
 //! Benchmarks of the wasm build in headless Chromium.
 //!
-//! `dist` is the directory of the built page. Each benchmark returns whether it met its targets.
-//! The kernel is the bare event simulator; a session runs a whole scenario on it.
+//! `dist` is the directory of the built page. The kernel is the bare event simulator; a session
+//! runs a whole scenario on it.
 
 use std::path::Path;
 
@@ -9,8 +9,9 @@ use serde_json::{Value, json};
 use shardlab::base::Rng;
 use shardlab::labs::placement::views::STRATEGIES;
 use shardlab::session::benchmark::{RAFT_SCENARIO, RING_SCENARIO};
+use shardlab_bench_report::{Measurement, Peer, geometric_mean, median};
 
-use super::report_target;
+use super::{longest, number, numbers};
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
@@ -20,110 +21,83 @@ const KERNEL_NODES: u32 = 5;
 const SEEK_EVENTS: u64 = 1_000_000;
 const SEEKS: u32 = 200;
 const SESSION_EVENTS: u64 = 500_000;
-const MIN_SESSION_EVENTS_PER_SECOND: f64 = 5e5;
 /// The fastest round is reported.
 const ROUNDS: u64 = 5;
 const PLACEMENT_ROUNDS: u64 = 3;
 
-/// Compares simulator throughput in wasm with a fresh native measurement.
-pub(super) fn kernel(dist: &Path) -> Result<bool, String> {
-    let native = measure_native("kernel-rate")?;
-    let rate = wasm_event_rate(dist, "bench_kernel", &[KERNEL_NODES.into(), KERNEL_EVENTS.into()])?;
-    let ratio = rate / native;
-    let measured = format!("{:.2} M events/s", rate / 1e6);
-    let target = format!("0.65 of native at least; it is {ratio:.2} of {:.2} M/s", native / 1e6);
-    Ok(report_target("  5 nodes, wasm in Chromium", &measured, &target, ratio >= 0.65))
+pub(super) fn wasm(dist: &Path) -> Result<(), String> {
+    kernel(dist)?;
+    raft_session(dist)?;
+    sql(dist)?;
+    seek(dist)?;
+    placement(dist)?;
+    isolation_checker(dist)
 }
 
-/// Measures a full Raft session in wasm and natively.
-pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
-    let native = measure_native("session-rate")?;
-    let rate =
-        wasm_event_rate(dist, "bench_session", &[RAFT_SCENARIO.into(), SESSION_EVENTS.into()])?;
-    let (ratio, passed) = (rate / native, rate >= MIN_SESSION_EVENTS_PER_SECOND);
-    let measured = format!("{:.2} M events/s", rate / 1e6);
-    let target = format!(
-        "{:.1} M/s at least; it is {ratio:.2} of {:.2} M/s natively",
-        MIN_SESSION_EVENTS_PER_SECOND / 1e6,
-        native / 1e6
-    );
-    Ok(report_target("  a session of five nodes, wasm in Chromium", &measured, &target, passed))
+fn kernel(dist: &Path) -> Result<(), String> {
+    let arguments = [KERNEL_NODES.into(), KERNEL_EVENTS.into()];
+    let nanos = nanos_per_event(dist, "bench_kernel", &arguments)?;
+    let in_browser = Measurement::new("Event of the bare simulator", nanos, "ns");
+    // The browser should reach 65 % of the native speed.
+    against_native(in_browser, "kernel-nanos")?.ratio_at_most(1.0 / 0.65).report();
+    Ok(())
 }
 
-/// Compares the geometric mean time of four SQL queries in wasm with a fresh native measurement.
-pub(super) fn sql(dist: &Path) -> Result<bool, String> {
-    let native_mean_ms = measure_native("sql-time")?;
+fn raft_session(dist: &Path) -> Result<(), String> {
+    let arguments = [RAFT_SCENARIO.into(), SESSION_EVENTS.into()];
+    let nanos = nanos_per_event(dist, "bench_session", &arguments)?;
+    let in_browser = Measurement::new("Event of a Raft session", nanos, "ns");
+    against_native(in_browser, "session-nanos")?.at_most(2_000.0).report();
+    Ok(())
+}
+
+fn sql(dist: &Path) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     // Each query's best time of 15 rounds, in milliseconds.
     let times = window.run_async("return [...window.wasmBindings.bench_sql(15)];", &[])?;
-    let times: Vec<f64> =
-        times.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
-    let ratio = times.iter().product::<f64>().powf(0.25) / native_mean_ms;
-    let target = format!(
-        "1.6x at most; the geometric mean of {times:.1?} ms against {native_mean_ms:.1} ms natively"
-    );
-    Ok(report_target(
-        "four queries, wasm in Chromium vs native",
-        &format!("{ratio:.2}x"),
-        &target,
-        ratio <= 1.6,
-    ))
+    let mean_ms = geometric_mean(numbers(&times)?);
+    let in_browser = Measurement::new("The four SQL queries, geometric mean", mean_ms, "ms");
+    against_native(in_browser, "query-millis")?.ratio_at_most(1.6).report();
+    Ok(())
 }
 
-/// Events per second of a wasm export that returns its event count.
-fn wasm_event_rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
+/// The best time per event of a wasm export that returns its event count.
+fn nanos_per_event(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     let script = "const [name, args, rounds] = arguments;
-        let best = 0;
+        let best = Infinity;
         for (let round = 0; round < rounds; round += 1) {
             const began = performance.now();
             const count = window.wasmBindings[name](...args);
-            best = Math.max(best, count / (performance.now() - began) * 1000);
+            best = Math.min(best, (performance.now() - began) * 1e6 / count);
         }
         return best;";
-    let rate = window.run_async(script, &[function.into(), arguments.into(), ROUNDS.into()])?;
-    rate.as_f64().ok_or_else(|| format!("{function} did not return a number"))
+    number(&window.run_async(script, &[function.into(), arguments.into(), ROUNDS.into()])?)
 }
 
 /// Measures the latency of seeks (jumps to a random point of a run) and the memory use of a run of
 /// a million events.
-pub(super) fn seek(dist: &Path) -> Result<bool, String> {
+fn seek(dist: &Path) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     let mut rng = Rng::derive(7, 7);
     let seek_fractions: Vec<f64> = (0..SEEKS).map(|_| rng.below(1_000_000) as f64 / 1e6).collect();
     // Returns the event count, the wasm memory size in bytes, then each seek time in milliseconds.
     let script = "return [...window.wasmBindings.bench_seek(...arguments)];";
-    let result = window
-        .run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(seek_fractions)])?;
-    let mut numbers = result.as_array().into_iter().flatten().filter_map(Value::as_f64);
-    let (Some(events), Some(bytes)) = (numbers.next(), numbers.next()) else {
+    let arguments = [RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(seek_fractions)];
+    let first_run = numbers(&window.run_async(script, &arguments)?)?;
+    let [_events, bytes, times_ms @ ..] = first_run.as_slice() else {
         return Err("bench_seek returned no measurements".to_owned());
     };
-    let mut times_ms: Vec<f64> = numbers.collect();
-    times_ms.sort_by(f64::total_cmp);
-    let (Some(max), Some(median)) = (times_ms.last(), times_ms.get(times_ms.len() / 2)) else {
-        return Err("bench_seek performed no seeks".to_owned());
-    };
-    println!("seek in Chromium: {events} events of the ring scenario");
-    let target = format!("100 ms at most; the median is {median:.2} ms");
-    let label = "  slowest of 200 random seeks";
-    let latency_ok = report_target(label, &format!("{max:.2} ms"), &target, *max <= 100.0);
-    let megabytes = bytes / 1e6;
-    let measured = format!("{megabytes:.0} MB");
-    let memory_ok = report_target(
-        "  all wasm memory of the page",
-        &measured,
-        "200 MB at most",
-        megabytes <= 200.0,
-    );
+    Measurement::new(format!("Slowest of {SEEKS} seeks"), longest(times_ms), "ms")
+        .at_most(100.0)
+        .report();
+    Measurement::new("Median seek", median(times_ms.iter().copied()), "ms").report();
+    Measurement::new("Memory after a million events", bytes / 1e6, "MB").at_most(200.0).report();
+
     // Wasm memory cannot shrink, so a second run must reuse the first run's memory.
-    let second_run = window
-        .run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(seek_fractions)])?;
-    let growth_mb = (second_run[1].as_f64().unwrap_or(f64::NAN) - bytes) / 1e6;
-    let label = "  memory growth on a second run";
-    Ok(latency_ok
-        & memory_ok
-        & report_target(label, &format!("{growth_mb:.0} MB"), "20 MB at most", growth_mb <= 20.0))
+    let growth = number(&window.run_async(script, &arguments)?[1])? - bytes;
+    Measurement::new("Growth of memory in a second run", growth / 1e6, "MB").at_most(20.0).report();
+    Ok(())
 }
 
 /// Starts a web worker and defines `run`, which sends a request and collects the responses. Each
@@ -154,7 +128,7 @@ const WORKER: &str = "
 /// one cluster per strategy, then `RowCount` once all are placed, then a `Row` per strategy. The
 /// wait for a response that completes a strategy is added to that strategy's time; other waits
 /// before the rows count as key generation. Each of the returned `rows` is
-/// [strategy, milliseconds, share of keys moved by one more node].
+/// [strategy, milliseconds].
 const COMPARE_PLACEMENTS: &str = "
     const [text, rounds] = arguments;
     let best = null;
@@ -163,7 +137,7 @@ const COMPARE_PLACEMENTS: &str = "
         const responses = await run({ Compare: { scenario: text, at_micros: 0, files: [] } }, isDone);
         const totalMs = performance.now() - began;
         const rows = responses.filter(({ response }) => response.Row)
-            .map(({ response: { Row }, took }) => [Row.strategy, took, Row.cells[2]]);
+            .map(({ response: { Row }, took }) => [Row.strategy, took]);
         let [keyGenerationMs, placed] = [0, 0];
         for (const { response, took } of responses) {
             const finished = response.Placing?.clusters_placed ?? response.RowCount;
@@ -172,13 +146,13 @@ const COMPARE_PLACEMENTS: &str = "
             placed = finished;
         }
         if (!best || totalMs < best.totalMs)
-            best = { totalMs, keyGenerationMs, rows, messages: responses.length };
+            best = { totalMs, keyGenerationMs, rows };
     }
     worker.terminate();
     return best;";
 
 /// Places a million keys by every strategy in the worker of the release page.
-pub(super) fn placement(dist: &Path) -> Result<bool, String> {
+fn placement(dist: &Path) -> Result<(), String> {
     let mut text = String::new();
     for strategy in STRATEGIES {
         let name = strategy.split(',').next().unwrap_or(strategy);
@@ -190,25 +164,15 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
         &format!("{WORKER}{COMPARE_PLACEMENTS}"),
         &[text.into(), PLACEMENT_ROUNDS.into()],
     )?;
-    let number = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
-    println!("bulk placement in a Chromium worker, including lookup timing");
-    println!(
-        "  {:<42} {:>13.1} ms",
-        "key generation and hashing",
-        number(&result["keyGenerationMs"])
-    );
+    let part = |name: &str, ms: &Value| {
+        number(ms).map(|ms| Measurement::new(format!("A million keys: {name}"), ms, "ms"))
+    };
+    part("all strategies together", &result["totalMs"])?.at_most(2_000.0).report();
+    part("generating and hashing", &result["keyGenerationMs"])?.report();
     for row in result["rows"].as_array().into_iter().flatten() {
-        let (strategy, moved) = (row[0].as_str().unwrap_or(""), row[2].as_str().unwrap_or(""));
-        println!("  {strategy:<42} {:>13.1} ms   one more node moves {moved}", number(&row[1]));
+        part(row[0].as_str().unwrap_or_default(), &row[1])?.report();
     }
-    let total_ms = number(&result["totalMs"]);
-    let target = format!("2000 ms at most; {} worker messages", number(&result["messages"]));
-    Ok(report_target(
-        "  total, from request to response",
-        &format!("{total_ms:.0} ms"),
-        &target,
-        total_ms <= 2_000.0,
-    ))
+    Ok(())
 }
 
 /// Generates a serial list-append history and times parsing and checking in the worker.
@@ -236,19 +200,16 @@ const CHECK_HISTORY: &str = "
     return Invalid ?? { took: Checked.elapsed_ms, holds: Checked.report.holds, reason: Checked.report.reason };";
 
 /// Checks 100,000 transactions in the worker.
-pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
+fn isolation_checker(dist: &Path) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     let result = window.run_async(&format!("{WORKER}{CHECK_HISTORY}"), &[100_000.into()])?;
     let elapsed_ms = result["took"].as_f64().filter(|_| result["holds"] == true);
     let elapsed_ms = elapsed_ms
         .ok_or_else(|| format!("unexpected result for a serial history: {result:.300}"))?;
-    let label = "  parse and check 100,000 transactions";
-    Ok(report_target(
-        label,
-        &format!("{elapsed_ms:.0} ms"),
-        "5000 ms at most",
-        elapsed_ms <= 5_000.0,
-    ))
+    Measurement::new("Parsing and checking 100,000 transactions", elapsed_ms, "ms")
+        .at_most(5_000.0)
+        .report();
+    Ok(())
 }
 
 /// A window that shows the release build, and the server that it loads from.
@@ -266,13 +227,10 @@ pub(super) fn open_release_page(dist: &Path) -> Result<ReleasePage, String> {
     Ok(ReleasePage { server, window })
 }
 
-/// Runs the named native measurement from `tests/peers`.
-fn measure_native(name: &str) -> Result<f64, String> {
-    let output = xtask::shell::cargo("run --release --manifest-path tests/peers/Cargo.toml --")
-        .arg(name)
-        .output();
-    let output = output.map_err(|error| format!("cargo run: {error}"))?;
-    let measurement: Value =
-        serde_json::from_slice(&output.stdout).map_err(|error| error.to_string())?;
-    measurement.as_f64().ok_or_else(|| format!("{name} did not print a number"))
+/// Has `tests/peers` measure the same work natively, under the name `baseline`.
+fn against_native(in_browser: Measurement, baseline: &str) -> Result<Measurement, String> {
+    let mut peers = xtask::shell::cargo("run --release --manifest-path tests/peers/Cargo.toml --");
+    let output = xtask::shell::stdout(peers.arg(baseline)).map_err(|error| format!("{error:#}"))?;
+    let native = output.parse().map_err(|_| format!("{baseline} did not print a number"))?;
+    Ok(in_browser.against(&Peer::baseline("Native build"), native))
 }

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
+use shardlab_bench_report::Measurement;
+
 use super::browser::{ReleasePage, open_release_page};
-use super::report_target;
+use super::number;
 use crate::paths;
 
 /// Opens a gallery scenario and waits, for at most a minute, until its answer is on the page.
@@ -15,11 +17,11 @@ const OPEN: &str = "
         document.querySelector('[data-role=answer-reveal]')?.click();
         await new Promise(resolve => setTimeout(resolve, 50));
     }
+    if (elapsed() >= 60) throw new Error(`${arguments[0]} shows no result`);
     const { memory } = await window.wasmBindings.default();
     return [elapsed(), memory.buffer.byteLength / 1e6];";
 
-pub(super) fn designs(dist: &Path) -> Result<bool, String> {
-    let mut all_met = true;
+pub(super) fn designs(dist: &Path) -> Result<(), String> {
     let files = paths::files(&paths::root().join("static/scenarios/sql"));
     let names = files.iter().filter_map(|file| file.file_stem()?.to_str());
     for name in names.filter(|name| name.starts_with("design-")) {
@@ -28,13 +30,9 @@ pub(super) fn designs(dist: &Path) -> Result<bool, String> {
         window.resize(1440, 900)?;
         window.find(".topic:last-child .card")?;
         let result = window.run_async(OPEN, &[name.into()])?;
-        let [seconds, megabytes] = [0, 1].map(|index| result[index].as_f64().unwrap_or(f64::NAN));
-        all_met &= report_target(
-            name,
-            &format!("{seconds:.1} s, {megabytes:.0} MB"),
-            "5 s and 300 MB at most",
-            seconds <= 5.0 && megabytes <= 300.0,
-        );
+        let (seconds, megabytes) = (number(&result[0])?, number(&result[1])?);
+        Measurement::new(format!("`{name}`: time"), seconds, "s").at_most(5.0).report();
+        Measurement::new(format!("`{name}`: memory"), megabytes, "MB").at_most(300.0).report();
     }
-    Ok(all_met)
+    Ok(())
 }

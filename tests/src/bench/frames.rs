@@ -5,9 +5,10 @@ use std::path::Path;
 use serde_json::json;
 use shardlab::session::benchmark::RING_SCENARIO;
 use shardlab::session::encode_link;
+use shardlab_bench_report::Measurement;
 
 use super::browser::{ReleasePage, open_release_page};
-use super::report_target;
+use super::{MIN_FRAME_RATE, number, numbers, report_long_tasks};
 use crate::webdriver::Window;
 
 const THOUSAND_NODES_SCENARIO: &str = "\
@@ -45,25 +46,23 @@ const PAUSE: &str = "
     await new Promise(resolve => requestAnimationFrame(() => setTimeout(resolve)));
     return performance.now() - began;";
 
-/// Measures the page built in `dist` and returns whether it meets every target.
-pub(super) fn frames(dist: &Path) -> Result<bool, String> {
-    let mut passed = true;
+pub(super) fn frames(dist: &Path) -> Result<(), String> {
     // The gallery scenario below compares eight clusters. Each view has a button that selects it.
     for (view, role) in [("results", "show-results"), ("nodes", "show-ring")] {
-        passed &= with_page(dist, "gallery=reads-laboratory", |window| {
+        with_page(dist, "gallery=reads-laboratory", |window| {
             window.click(&format!("[data-role='{role}']"))?;
-            measure_frame_rate(window, &format!("  eight clusters, {view} view"))
+            measure_frame_rate(window, &format!("Eight clusters, {view} view"))
         })?;
     }
     // One simulated minute produces over a million events.
-    passed &= with_page(dist, &encode_link(&RING_SCENARIO.replace("600s", "60s")), |window| {
+    with_page(dist, &encode_link(&RING_SCENARIO.replace("600s", "60s")), |window| {
         // Fork the run and show both branches side by side.
         window.click("[data-role='toggle-inspector']")?;
         window.click("[data-role='section-branches'] button")?;
         window.click("[data-role='fork']")?;
         window.click("[data-role='branch-compare']")?;
         window.find("[data-role='compared-branch'] [data-role='machine']")?;
-        measure_frame_rate(window, "  two runs of a million events")
+        measure_frame_rate(window, "Two runs of a million events")
     })?;
     // A `place` cluster only computes which node owns each key; its nodes are not simulated.
     let placements: String =
@@ -71,43 +70,28 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
     let placements =
         format!("end 20s\n{placements}load 10000 keys \"user:{{n}}\"\nat 3s join n101\n");
     for (label, text) in [("1000 nodes", THOUSAND_NODES_SCENARIO), ("16 placements", &placements)] {
-        passed &= with_page(dist, &format!("{}&view=nodes", encode_link(text)), |window| {
+        with_page(dist, &format!("{}&view=nodes", encode_link(text)), |window| {
             measure_responsiveness(window, label)
         })?;
     }
-    Ok(passed)
+    Ok(())
 }
 
-fn measure_responsiveness(window: &Window, label: &str) -> Result<bool, String> {
+fn measure_responsiveness(window: &Window, label: &str) -> Result<(), String> {
     window.run_async(PLAY, &[])?;
-    let pause_latency_ms = window.run_async(PAUSE, &[])?.as_f64().unwrap_or(f64::NAN);
-    // Browsers do not report tasks under 50 ms.
-    let longest_task_ms =
-        window.run("return Math.max(50, ...tasks)", &[])?.as_f64().unwrap_or(f64::NAN);
-    let elements = window.run("return document.querySelectorAll('*').length", &[])?;
-    let report_latency = |suffix: &str, elapsed_ms: f64, details: &str| {
-        let target = format!("100 ms at most{details}");
-        report_target(
-            &format!("  {label}{suffix}"),
-            &format!("{elapsed_ms:.0} ms"),
-            &target,
-            elapsed_ms <= 100.0,
-        )
-    };
-    let task_ok = report_latency(
-        ", one joins: longest task",
-        longest_task_ms,
-        &format!("; {elements} elements"),
-    );
-    Ok(task_ok & report_latency(": pause", pause_latency_ms, ""))
+    let pause_ms = number(&window.run_async(PAUSE, &[])?)?;
+    let label = format!("{label}, one node joins");
+    report_long_tasks(&label, &numbers(&window.run("return tasks", &[])?)?, 100.0);
+    Measurement::new(format!("{label}: time to pause"), pause_ms, "ms").at_most(100.0).report();
+    Ok(())
 }
 
 /// Opens a link in a new window, paused after its first second, and measures.
 fn with_page(
     dist: &Path,
     link: &str,
-    measure: impl Fn(&Window) -> Result<bool, String>,
-) -> Result<bool, String> {
+    measure: impl Fn(&Window) -> Result<(), String>,
+) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
@@ -117,16 +101,16 @@ fn with_page(
     measure(&window)
 }
 
-fn measure_frame_rate(window: &Window, label: &str) -> Result<bool, String> {
+fn measure_frame_rate(window: &Window, label: &str) -> Result<(), String> {
     let played = window.run_async(PLAY, &[])?;
-    let [rate, p95, simulated_seconds] =
-        [0, 1, 2].map(|index| played[index].as_f64().unwrap_or_default());
-    let target =
-        format!("58 at least; p95 {p95:.1} ms a frame, {simulated_seconds:.1} s of the run");
-    Ok(report_target(
-        label,
-        &format!("{rate:.1} frames/s"),
-        &target,
-        rate >= 58.0 && simulated_seconds > 0.0,
-    ))
+    let (rate, p95_ms, simulated_seconds) =
+        (number(&played[0])?, number(&played[1])?, number(&played[2])?);
+    if simulated_seconds <= 0.0 {
+        return Err(format!("{label}: the run did not play"));
+    }
+    Measurement::new(format!("{label}: frame rate"), rate, "frames/s")
+        .at_least(MIN_FRAME_RATE)
+        .report();
+    Measurement::new(format!("{label}: p95 of the frame interval"), p95_ms, "ms").report();
+    Ok(())
 }

@@ -4,22 +4,19 @@
 //! the same page while paused, which is the most that this browser can do. A node is then crashed
 //! and restarted.
 //! The playhead then jumps back a few times, and finally the run plays as fast as it can. A latency
-//! ends when the browser has painted the result. The figures depend on the machine, so a missed
-//! target is printed but does not fail the benchmark.
+//! ends when the browser has painted the result.
 
 use std::path::Path;
 
-use serde_json::Value;
 use shardlab::session::encode_link;
+use shardlab_bench_report::Measurement;
 
 use super::browser::{ReleasePage, open_release_page};
-use super::{report_target, tpcc};
+use super::{MIN_FRAME_RATE, SPEED_UNIT, longest, number, numbers, report_long_tasks, tpcc};
 use crate::paths;
 
 const START_MICROS: u64 = 20_000_000;
 const MIN_TPCC_SPEED: f64 = 4.0;
-/// The target of 60 frames a second, with an allowance for the browser's own jitter.
-const MIN_FRAME_RATE: f64 = 58.0;
 
 const MEASURE: &str = "
     const find = (role) => document.querySelector(`.lab [data-role=${role}]`);
@@ -81,19 +78,13 @@ const MEASURE: &str = "
     await sleep(6000);
     return { paused, playing, actions, tasks, seeks, speed: (simulatedMs() - from) / (performance.now() - began) };";
 
-pub(super) fn live(dist: &Path) -> Result<bool, String> {
-    for name in ["raft", "sql"] {
-        println!("the {name} playground, live in Chromium");
-        let text = paths::read(&paths::root().join(format!("web/builder/presets/{name}.lab")))?;
-        measure(dist, &text, /* min_speed */ 1.0)?;
-        if name == "sql" {
-            println!("the same with 16 machines and 256 shards");
-            measure(dist, &enlarged(&text)?, /* min_speed */ 1.0)?;
-        }
-    }
-    println!("TPC-C at 200/s on 4 shards of 3 replicas, live in Chromium");
-    measure(dist, &tpcc::SCENARIO.replace("60s", "never"), MIN_TPCC_SPEED)?;
-    Ok(true)
+pub(super) fn live(dist: &Path) -> Result<(), String> {
+    let preset = |name| paths::read(&paths::root().join(format!("web/builder/presets/{name}.lab")));
+    let (raft, sql) = (preset("raft")?, preset("sql")?);
+    measure(dist, "Raft playground", &raft, /* min_speed */ 1.0)?;
+    measure(dist, "SQL playground", &sql, /* min_speed */ 1.0)?;
+    measure(dist, "256 SQL shards", &enlarged(&sql)?, /* min_speed */ 1.0)?;
+    measure(dist, "TPC-C", &tpcc::SCENARIO.replace("60s", "never"), MIN_TPCC_SPEED)
 }
 
 /// The SQL playground with 16 machines and 256 shards.
@@ -103,17 +94,7 @@ fn enlarged(preset: &str) -> Result<String, String> {
     Ok(format!("sql 256 shards, 3 replicas, 16 machines,{after_size}"))
 }
 
-fn report_frame_rate(figures: &Value) {
-    let figure = |state: &str, name: &str| figures[state][name].as_f64().unwrap_or(f64::NAN);
-    let (rate, speed) = (figure("playing", "rate"), figure("playing", "speed"));
-    let target = format!(
-        "{MIN_FRAME_RATE} at least; at {speed:.2} times real time; {:.1} while paused",
-        figure("paused", "rate")
-    );
-    report_target("  frames a second", &format!("{rate:.1}"), &target, rate >= MIN_FRAME_RATE);
-}
-
-fn measure(dist: &Path, text: &str, min_speed: f64) -> Result<(), String> {
+fn measure(dist: &Path, label: &str, text: &str, min_speed: f64) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
@@ -123,26 +104,15 @@ fn measure(dist: &Path, text: &str, min_speed: f64) -> Result<(), String> {
     window.find(&format!(".lab [data-role=clock][data-at='{START_MICROS}']"))?;
 
     let figures = window.run_async(MEASURE, &[])?;
-    report_frame_rate(&figures);
-    report_slowest("  crash or restart, until it is painted", &figures["actions"], 100.0);
-    // Browsers report only the tasks that exceed 50 ms.
-    report_slowest("  main-thread tasks over 50 ms", &figures["tasks"], 50.0);
-    report_slowest("  seek back by 5 s", &figures["seeks"], 200.0);
-    let speed = figures["speed"].as_f64().ok_or("the page reported no speed")?;
-    let (measured, target) = (format!("{speed:.1}"), format!("{min_speed} at least"));
-    report_target("  simulated seconds per real second", &measured, &target, speed >= min_speed);
+    let row = |name: &str, value, unit| Measurement::new(format!("{label}: {name}"), value, unit);
+    let frame_rate = |state: &str| number(&figures[state]["rate"]);
+    let slowest = |samples: &str| numbers(&figures[samples]).map(|times_ms| longest(&times_ms));
+    row("frame rate while paused", frame_rate("paused")?, "frames/s").report();
+    row("frame rate", frame_rate("playing")?, "frames/s").at_least(MIN_FRAME_RATE).report();
+    row("speed during those frames", number(&figures["playing"]["speed"])?, SPEED_UNIT).report();
+    row("top speed", number(&figures["speed"])?, SPEED_UNIT).at_least(min_speed).report();
+    row("crash or restart, until painted", slowest("actions")?, "ms").at_most(100.0).report();
+    row("seek back by 5 s", slowest("seeks")?, "ms").at_most(200.0).report();
+    report_long_tasks(label, &numbers(&figures["tasks"])?, 50.0);
     Ok(())
-}
-
-fn report_slowest(label: &str, samples: &Value, limit_ms: f64) {
-    let mut times_ms: Vec<f64> =
-        samples.as_array().into_iter().flatten().filter_map(Value::as_f64).collect();
-    times_ms.sort_by(f64::total_cmp);
-    let Some(&slowest) = times_ms.last() else {
-        report_target(label, "none", &format!("{limit_ms} ms at most"), true);
-        return;
-    };
-    let (count, median) = (times_ms.len(), times_ms[times_ms.len() / 2]);
-    let target = format!("{limit_ms} ms at most; the median of {count} is {median:.0} ms");
-    report_target(label, &format!("{slowest:.0} ms"), &target, slowest <= limit_ms);
 }

@@ -4,8 +4,8 @@
 use std::path::Path;
 
 use serde_json::json;
+use shardlab_bench_report::{Measurement, Peer, median};
 
-use super::report_target;
 use crate::paths;
 use crate::static_server::{Encoding, StaticServer};
 use crate::webdriver::{Engine, Window};
@@ -30,7 +30,7 @@ const THROTTLED_LOADS: usize = 5;
 /// 10 Mbit/s.
 const BYTES_PER_SECOND: f64 = 1.25e6;
 const LATENCY_MS: u32 = 40;
-/// Approximates a phone. The time at this slowdown is printed but cannot fail the benchmark.
+/// Approximates a phone. The time at this slowdown has no target.
 const CPU_SLOWDOWN: u32 = 4;
 
 /// Records the first interactive frame and the longest task before it.
@@ -51,8 +51,8 @@ const INSTRUMENTATION: &str = "
     };
     poll();";
 
-/// Benchmarks the built site in `dist`. Returns whether all targets were met.
-pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
+/// Benchmarks the built site in `dist`.
+pub(super) fn page_load(dist: &Path) -> Result<(), String> {
     let baseline = paths::scratch().join("one-line");
     paths::create_dir(&baseline)?;
     std::fs::write(baseline.join("index.html"), BASELINE_HTML)
@@ -68,53 +68,34 @@ pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
             samples.push(first_paint_ms.as_f64().ok_or("the browser reported no paint timing")?);
         }
     }
-    let [baseline, page] = samples.map(SampleStats::new);
-    println!("page load: {LOADS} loads from localhost, each in a fresh Chromium");
-    let baseline_median = format!("{:.0} ms", baseline.median);
-    println!(
-        "  {:<42} {baseline_median:>16}   {baseline}",
-        "one line of text, first paint after HTML"
-    );
-    let measured = format!("{:.0} ms", page.median);
-    let target = format!("under {MAX_FIRST_PAINT_MS:.0} ms; {page}");
-    let paint_target_met = report_target(
-        "  the page, first paint after HTML",
-        &measured,
-        &target,
-        page.median < MAX_FIRST_PAINT_MS,
-    );
-    println!("  at 10 Mbit/s with {LATENCY_MS} ms latency:");
-    Ok(paint_target_met
-        & report_time_to_interactive(dist, Encoding::Gzip)?
-        & report_time_to_interactive(dist, Encoding::Brotli)?)
+    let [baseline, page] = samples.map(median);
+    Measurement::new("First paint after the HTML", page, "ms")
+        .against(&Peer::baseline("One line of text"), baseline)
+        .at_most(MAX_FIRST_PAINT_MS)
+        .report();
+    report_time_to_interactive(dist, Encoding::Gzip)?;
+    report_time_to_interactive(dist, Encoding::Brotli)
 }
 
 /// Reports the time to interactive from a host that compresses with `encoding`.
-/// Returns whether the target was met.
-fn report_time_to_interactive(dist: &Path, encoding: Encoding) -> Result<bool, String> {
+fn report_time_to_interactive(dist: &Path, encoding: Encoding) -> Result<(), String> {
     let site = StaticServer::compressed(dist, encoding)?;
     let no_slowdown = 1;
     let [time, longest_task, kilobytes] = throttled_loads(&site, no_slowdown)?;
-    let label = format!("  interactive, {encoding:?} ({:.0} kB)", kilobytes.median);
-    let target = format!(
-        "{MAX_INTERACTIVE_MS:.0} ms at most; {time}; longest task {:.0} ms",
-        longest_task.median
-    );
-    let met = report_target(
-        &label,
-        &format!("{:.0} ms", time.median),
-        &target,
-        time.median <= MAX_INTERACTIVE_MS,
-    );
+    let row =
+        |name: &str, value, unit| Measurement::new(format!("{encoding:?}: {name}"), value, unit);
+    row("time to interactive", time, "ms").at_most(MAX_INTERACTIVE_MS).report();
+    row("downloaded by then", kilobytes, "kB").report();
+    row("longest task over 50 ms, if any", longest_task, "ms").report();
 
     let [time, ..] = throttled_loads(&site, CPU_SLOWDOWN)?;
-    let label = format!("    with a {CPU_SLOWDOWN}x slower CPU");
-    println!("{label:<44} {:>13.0} ms   {time}", time.median);
-    Ok(met)
+    row(&format!("time to interactive with a {CPU_SLOWDOWN}x slower CPU"), time, "ms").report();
+    Ok(())
 }
 
-/// Loads the page with a cold cache. Returns time to interactive, longest task and kB transferred.
-fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[SampleStats; 3], String> {
+/// Loads the page with a cold cache. Returns the medians of time to interactive, longest task and
+/// kB transferred.
+fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[f64; 3], String> {
     const RESULTS: &str = "return [interactiveAt, longest,
         performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0) / 1e3]";
     let network = json!({
@@ -141,25 +122,5 @@ fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[SampleStat
             samples.push(results[index].as_f64().ok_or("the page reported no load timings")?);
         }
     }
-    Ok(samples.map(SampleStats::new))
-}
-
-struct SampleStats {
-    min: f64,
-    median: f64,
-    max: f64,
-}
-
-impl SampleStats {
-    fn new(mut samples: Vec<f64>) -> Self {
-        samples.sort_by(f64::total_cmp);
-        let at = |index: usize| samples.get(index).copied().unwrap_or(f64::NAN);
-        Self { min: at(0), median: at(samples.len() / 2), max: at(samples.len().saturating_sub(1)) }
-    }
-}
-
-impl std::fmt::Display for SampleStats {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "range {:.0} to {:.0} ms", self.min, self.max)
-    }
+    Ok(samples.map(median))
 }

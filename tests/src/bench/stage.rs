@@ -4,8 +4,9 @@ use std::path::Path;
 
 use serde_json::json;
 use shardlab::session::encode_link;
+use shardlab_bench_report::Measurement;
 
-use super::report_target;
+use super::{MIN_FRAME_RATE, numbers};
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
@@ -49,7 +50,7 @@ const INSTRUMENTATION: &str = "
     };";
 
 /// Samples six seconds after a two-second warm-up. Returns the frame rate, script time (median,
-/// p99, max), storage node count and playback speed.
+/// p99, max) and storage node count.
 const FRAME_STATS: &str = "
     await new Promise(resolve => setTimeout(resolve, 2000));
     const from = window.frameDurations.length;
@@ -57,15 +58,14 @@ const FRAME_STATS: &str = "
     const durations = window.frameDurations.slice(from).sort((one, other) => one - other);
     return [durations.length / 6, durations[durations.length >> 1] ?? 0, durations[Math.floor(durations.length * .99)] ?? 0,
             durations[durations.length - 1] ?? 0,
-            Number(document.querySelector('[data-role=load-chart]')?.dataset.count ?? document.querySelectorAll('[data-role=machine]').length),
-            document.querySelector('.speed output').textContent];";
+            Number(document.querySelector('[data-role=load-chart]')?.dataset.count ?? document.querySelectorAll('[data-role=machine]').length)];";
 
-pub(super) fn stage(dist: &Path) -> Result<bool, String> {
-    let ring_ok = measure(dist, "a busy ring", BUSY_SCENARIO, 50.0)?;
-    Ok(ring_ok & measure(dist, "256 SQL shards", SHARDED_SCENARIO, 16.0)?)
+pub(super) fn stage(dist: &Path) -> Result<(), String> {
+    measure(dist, "50 nodes, 1000 messages", BUSY_SCENARIO, 50.0)?;
+    measure(dist, "256 SQL shards", SHARDED_SCENARIO, 16.0)
 }
 
-fn measure(dist: &Path, name: &str, scenario: &str, node_target: f64) -> Result<bool, String> {
+fn measure(dist: &Path, name: &str, scenario: &str, expected_nodes: f64) -> Result<(), String> {
     let server = StaticServer::open(dist)?;
     let window = Window::open(Engine::Chromium)?;
     window.resize(1440, 900)?;
@@ -79,25 +79,17 @@ fn measure(dist: &Path, name: &str, scenario: &str, node_target: f64) -> Result<
     window.wait_until("!document.querySelector('.unknown') || document.querySelector('.unknown').style.display === 'none'").ok();
     window.click("[data-role='play']")?;
     let stats = window.run_async(FRAME_STATS, &[])?;
-    let stat = |index: usize| stats[index].as_f64().unwrap_or_default();
-    let speed = stats[5].as_str().unwrap_or_default();
-    println!("stage: six seconds of {name} at {speed} speed in Chromium");
-    let (rate, median, p99, max) = (stat(0), stat(1), stat(2), stat(3));
-    let nodes = stat(4);
-    let nodes_ok = report_target(
-        "  nodes on the stage",
-        &format!("{nodes}"),
-        &format!("{node_target}"),
-        nodes >= node_target,
-    );
-    let rate_ok =
-        report_target("  frames a second", &format!("{rate:.1}"), "58 at least", rate >= 58.0);
-    let target = format!("33 ms at most; median {median:.1} ms, p99 {p99:.1} ms");
-    let frame_time_ok = report_target(
-        "  script time of the longest frame",
-        &format!("{max:.1} ms"),
-        &target,
-        max <= 33.0,
-    );
-    Ok(nodes_ok & rate_ok & frame_time_ok)
+    let [rate, median_ms, p99_ms, max_ms, nodes] = numbers(&stats)?[..] else {
+        return Err(format!("expected five numbers from the page, found {stats}"));
+    };
+    if nodes < expected_nodes {
+        return Err(format!("{name}: expected {expected_nodes} nodes on the stage, found {nodes}"));
+    }
+    let row =
+        |metric: &str, value, unit| Measurement::new(format!("{name}: {metric}"), value, unit);
+    row("frame rate", rate, "frames/s").at_least(MIN_FRAME_RATE).report();
+    row("script time of the median frame", median_ms, "ms").report();
+    row("p99 of the script time", p99_ms, "ms").report();
+    row("script time of the longest frame", max_ms, "ms").at_most(33.0).report();
+    Ok(())
 }

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use shardlab::session::encode_link;
+use shardlab_bench_report::Measurement;
 
 use super::browser::{ReleasePage, open_release_page};
-use super::report_target;
+use super::{SPEED_UNIT, numbers};
 
 pub(super) const SCENARIO: &str = "\
 sql      4 shards, 3 replicas
@@ -31,38 +32,25 @@ const PLAY: &str = "
     const commits = Number(document.querySelector('[data-commits]').dataset.commits);
     return [find('clock').dataset.at / 1e6, elapsed(), commits, window.wasmBindings.memory_bytes() / 1e6];";
 
-pub(super) fn tpcc(dist: &Path) -> Result<bool, String> {
+pub(super) fn tpcc(dist: &Path) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
     window.find(".topic:last-child .card")?;
     let link = format!("{}&at=1000&view=nodes", encode_link(SCENARIO));
     let result = window.run_async(PLAY, &[link.into()])?;
-    let [simulated, real, commits, megabytes] =
-        [0, 1, 2, 3].map(|index| result[index].as_f64().unwrap_or(f64::NAN));
-    let (speed, rate, is_complete) = (simulated / real, commits / simulated, simulated >= 60.0);
-    println!("TPC-C at 200/s on 4 shards of 3 replicas, played in Chromium");
-    let results = [
-        report_target("  simulated time played", &format!("{simulated:.1} s"), "60 s", is_complete),
-        // Arrivals are random, and TPC-C rolls back 1% of new orders.
-        report_target(
-            "  commits per simulated second",
-            &format!("{rate:.0}"),
-            "190 at least",
-            rate >= 190.0,
-        ),
-        report_target(
-            "  simulated seconds per real second",
-            &format!("{speed:.2}"),
-            "1 at least",
-            speed >= 1.0,
-        ),
-        report_target(
-            "  all wasm memory of the page",
-            &format!("{megabytes:.0} MB"),
-            "500 MB at most, after 60 s",
-            is_complete && megabytes <= 500.0,
-        ),
-    ];
-    Ok(results.iter().all(|passed| *passed))
+    let [simulated, real, commits, megabytes] = numbers(&result)?[..] else {
+        return Err(format!("expected four numbers from the page, found {result}"));
+    };
+    Measurement::new("Simulated time played", simulated, "s").at_least(60.0).report();
+    Measurement::new("Speed", simulated / real, SPEED_UNIT).at_least(1.0).report();
+    // Arrivals are random, and TPC-C rolls back 1% of new orders.
+    Measurement::new("Commits per simulated second", commits / simulated, "")
+        .at_least(190.0)
+        .report();
+    let memory = Measurement::new("Memory at that point", megabytes, "MB");
+    // The target is for the whole minute, so a shorter run must not appear to meet it.
+    let memory = if simulated >= 60.0 { memory.at_most(500.0) } else { memory };
+    memory.report();
+    Ok(())
 }

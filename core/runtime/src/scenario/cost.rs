@@ -23,8 +23,8 @@ use shardlab_base::number::Number;
 use shardlab_base::text::Diagnostic;
 use shardlab_base::text::token::Line;
 
-/// Budget in steps, each one probe of a node, ring point or slot. At 1 to 3 ns per step, this is
-/// about 10 s natively and 30 s in a browser.
+/// Budget in steps, each one probe of a node, ring point or slot. A step takes nanoseconds, so
+/// the budget refuses the scenarios that would compute for minutes.
 pub const MAX_PLACEMENT_COST: u64 = 5_000_000_000;
 /// Steps to preload one key replica; dominated by random memory access.
 const PRELOAD_COST: u64 = 1_000;

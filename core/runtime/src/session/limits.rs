@@ -46,7 +46,7 @@ impl Limits {
     /// For a run of any length of which only the results matter.
     pub const LONG_BATCH: Self = Self { max_events: MAX_EVENTS, trace_chunks: 2, ..Self::BATCH };
 
-    /// For a run that a user watches. A full cache takes about 60 MB in the SQL lab.
+    /// For a run that a user watches.
     pub const INTERACTIVE: Self = Self {
         max_events: MAX_EVENTS,
         allows_endless: true,

@@ -31,12 +31,15 @@ pub(crate) trait Store {
     fn quiesce(&mut self);
 }
 
-/// Names and constructors. A constructor takes a directory and whether to sync every write.
-pub(crate) const ENGINES: [(&str, fn(&Path, bool) -> Box<dyn Store>); 4] = [
-    ("LSM", |dir, sync_writes| Box::new(ShardlabStore::new(lsm(), dir, sync_writes))),
+/// Takes a directory and whether to sync every write.
+type Constructor = fn(&Path, bool) -> Box<dyn Store>;
+
+/// Names and constructors. A peer has the name of its crate.
+pub(crate) const ENGINES: [(&str, Constructor); 4] = [
+    ("LSM tree", |dir, sync_writes| Box::new(ShardlabStore::new(lsm(), dir, sync_writes))),
     ("B-tree", |dir, sync_writes| Box::new(ShardlabStore::new(btree(), dir, sync_writes))),
-    ("fjall 3.1", |dir, sync_writes| Box::new(Fjall::new(dir, sync_writes))),
-    ("redb 5.0", |dir, sync_writes| Box::new(Redb::new(dir, sync_writes))),
+    ("fjall", |dir, sync_writes| Box::new(Fjall::new(dir, sync_writes))),
+    ("redb", |dir, sync_writes| Box::new(Redb::new(dir, sync_writes))),
 ];
 
 fn lsm() -> EngineConfig {

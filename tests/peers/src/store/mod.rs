@@ -11,10 +11,10 @@ mod files;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use rustix::time::{ClockId, clock_gettime};
 use shardlab::base::Rng;
+use shardlab_bench_report::{Measurement, median, report_skipped};
 
-use crate::measure::report_target;
+use crate::measure::{cpu_seconds, linked_crate};
 use engines::ENGINES;
 
 const OPERATIONS: u32 = 100_000;
@@ -23,7 +23,6 @@ const ROUNDS: usize = 5;
 const ROW_BYTES: f64 = (files::KEY_BYTES + files::VALUE_BYTES) as f64;
 
 /// Microseconds per write and read, and write, read and space amplification.
-#[derive(Clone, Copy, Default)]
 struct EngineStats {
     write_micros: f64,
     read_micros: f64,
@@ -32,56 +31,65 @@ struct EngineStats {
     space_amplification: f64,
 }
 
-pub(crate) fn compare_storage_engines() -> bool {
+/// Selects one of the statistics.
+type Statistic = fn(&EngineStats) -> f64;
+
+/// All rounds of one engine.
+struct EngineRounds {
+    name: &'static str,
+    rounds: Vec<EngineStats>,
+}
+
+impl EngineRounds {
+    fn median(&self, statistic: Statistic) -> f64 {
+        median(self.rounds.iter().map(statistic))
+    }
+
+    fn compare(&self, label: &str, statistic: Statistic, unit: &str, peer: &Self) -> Measurement {
+        Measurement::new(format!("{}: {label}", self.name), self.median(statistic), unit)
+            .against(&linked_crate(peer.name), peer.median(statistic))
+    }
+}
+
+pub(crate) fn run() {
     let dir = dir();
-    println!(
-        "store: {OPERATIONS} random writes and as many random reads; files of all engines in {}",
-        dir.display()
-    );
-    let mut passed = true;
-    for (syncs, name) in [(false, "buffered by the OS"), (true, "synced")] {
-        println!("each write {name}{}", if syncs { "" } else { " (redb: kept in memory)" });
-        let mut all = [[EngineStats::default(); ENGINES.len()]; ROUNDS];
-        for round in &mut all {
-            for (stats, (_, open)) in round.iter_mut().zip(ENGINES) {
-                *stats = measure(&dir, |dir| open(dir, syncs));
+    for (syncs, mode) in [(false, "buffered"), (true, "synced")] {
+        let mut engines = ENGINES.map(|(name, _)| EngineRounds { name, rounds: Vec::new() });
+        for _ in 0..ROUNDS {
+            for (engine, (_, open)) in engines.iter_mut().zip(ENGINES) {
+                engine.rounds.push(measure(&dir, |dir| open(dir, syncs)));
             }
         }
-        let median = |engine: usize, field: fn(&EngineStats) -> f64| {
-            let mut all = all.map(|round| field(&round[engine]));
-            all.sort_by(f64::total_cmp);
-            all[ROUNDS / 2]
-        };
-        println!(
-            "{:>12} {:>10} {:>10} {:>9} {:>9} {:>9}",
-            "", "write", "read", "write amp", "read amp", "space amp"
-        );
-        for (engine, (name, _)) in ENGINES.iter().enumerate() {
-            println!(
-                "{name:>12} {:>7.2} µs {:>7.2} µs {:>8.1}x {:>8.1}x {:>8.1}x",
-                median(engine, |stats| stats.write_micros),
-                median(engine, |stats| stats.read_micros),
-                median(engine, |stats| stats.write_amplification),
-                median(engine, |stats| stats.read_amplification),
-                median(engine, |stats| stats.space_amplification),
-            );
-        }
-        // Indexes into `ENGINES`.
-        let (our_lsm, our_btree, fjall, redb) = (0, 1, 2, 3);
-        for our_engine in [our_lsm, our_btree] {
-            for (name, field) in [
-                ("writes", (|stats| stats.write_micros) as fn(&EngineStats) -> f64),
-                ("reads", |stats| stats.read_micros),
-            ] {
-                let ratio =
-                    median(our_engine, field) / median(fjall, field).min(median(redb, field));
-                let label = format!("{} {name} vs the faster peer", ENGINES[our_engine].0);
-                passed &= report_target(&label, &format!("{ratio:.2}"), "at most 2", ratio <= 2.0);
-            }
+        let [lsm, btree, fjall, redb] = &engines;
+        report_times(mode, lsm, [fjall, redb]);
+        report_times(mode, btree, [fjall, redb]);
+        // Without syncs, redb writes nothing to its file, so there would be no I/O to compare.
+        if syncs && cfg!(target_os = "linux") {
+            report_amplification(lsm, fjall);
+            report_amplification(btree, redb);
+        } else if syncs {
+            report_skipped("Amplification is measured only on Linux.");
         }
     }
     let _ = std::fs::remove_dir_all(dir);
-    passed
+}
+
+/// Compares each operation with the peer that is faster at it.
+fn report_times(mode: &str, ours: &EngineRounds, [one, other]: [&EngineRounds; 2]) {
+    let operations: [(&str, Statistic); 2] =
+        [("write", |stats| stats.write_micros), ("read", |stats| stats.read_micros)];
+    for (operation, micros) in operations {
+        let faster = if one.median(micros) < other.median(micros) { one } else { other };
+        let label = format!("{operation}, {mode}");
+        ours.compare(&label, micros, "µs", faster).ratio_at_most(2.0).report();
+    }
+}
+
+/// Compares with the peer that has the same data structure.
+fn report_amplification(ours: &EngineRounds, peer: &EngineRounds) {
+    ours.compare("write amplification", |stats| stats.write_amplification, "", peer).report();
+    ours.compare("read amplification", |stats| stats.read_amplification, "", peer).report();
+    ours.compare("space amplification", |stats| stats.space_amplification, "", peer).report();
 }
 
 /// Prefers tmpfs, to exclude disk noise.
@@ -124,12 +132,6 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
         read_amplification: (read_after - read_before) as f64 / logical_bytes,
         space_amplification,
     }
-}
-
-/// CPU seconds of all threads.
-fn cpu_seconds() -> f64 {
-    let time = clock_gettime(ClockId::ProcessCPUTime);
-    time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
 /// The bytes that this process has read and written.

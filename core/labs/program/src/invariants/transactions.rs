@@ -20,7 +20,7 @@ use shardlab_check::isolation::{
 use shardlab_check::{ABSENT, OPEN, SymbolTable};
 
 /// The check runs in one piece, and its time is quadratic if all transactions overwrite the same
-/// version. This many transactions and accesses together take about half a second in that case.
+/// version. This limit on transactions and accesses together keeps the pause short in that case.
 const MAX_RECORDED_ACCESSES: usize = 3_000;
 /// Bounds the memory of the values; see `Access::item_count`.
 const MAX_RECORDED_ITEMS: usize = 200_000;

@@ -13,7 +13,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_check::{Budget, MissingEvidence, Operation};
 
-/// Checker budget per history: about half a second in a browser.
+/// Checker budget per history, small enough that a user of the page can wait for the verdict.
 const BUDGET: Budget = Budget { work: 60_000_000, max_memory_words: 16 << 20 };
 
 /// The progress on one cluster.

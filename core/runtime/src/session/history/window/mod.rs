@@ -58,7 +58,7 @@ use shardlab_base::Time;
 use shardlab_check::{Budget, Verdict};
 use shardlab_storage::{CowMap, Key};
 
-/// The limit of one search: about 30 ms in a browser.
+/// The limit of one search, which is small because the search interrupts playback.
 const BUDGET: Budget = Budget { work: 4_000_000, max_memory_words: 4 << 20 };
 /// The limit on explaining a violation, which happens once.
 const EXPLANATION_WORK: u64 = 10_000_000;

@@ -1,36 +1,38 @@
-//! Measures pgbench's throughput through the proxy, as a share of its direct throughput.
+//! Measures what the recording proxy costs pgbench, compared with a direct connection.
 //!
-//! `cargo xtask bench record` runs this in a release build. The server is durable, as a user's
-//! would be. Direct and proxied runs alternate, so that other load on the machine affects both
-//! alike, and the median of the rounds is reported. A relay that only copies bytes runs too, to
-//! separate the cost of the extra hop from the cost of recording.
+//! The server is durable, as a user's would be. Direct and proxied runs alternate, so that other
+//! load on the machine affects both alike, and the median of the rounds is reported. A relay that
+//! only copies bytes runs too, to separate the cost of the extra hop from the cost of recording.
 //!
 //! The target applies to pgbench's default workload. The read-only one is the worst case for any
 //! proxy, because the server does almost nothing but wait for the network.
 
 use shardlab_advisor_cli::Result;
-use shardlab_advisor_cli::servers::{Directory, Package, Postgres, free_ports, run};
+use shardlab_advisor_cli::servers::{self, Directory, Package, Postgres, free_ports};
+use shardlab_bench_report::{Measurement, Peer, Target, median, report_skipped};
 use shardlab_record::{Proxy, Recording, TransactionMode, Upstream, ValuePolicy};
 use std::io;
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
-use std::process::{Command, ExitCode};
+use std::process::Command;
 use std::sync::Arc;
 use std::thread;
 
-const TARGET_SHARE: f64 = 0.8;
+/// The proxy should keep 80 % of the direct throughput.
+const MAX_TIME_RATIO: f64 = 1.0 / 0.8;
 const ROUNDS: usize = 5;
 const RUN_OPTIONS: &str = "--no-vacuum --client=8 --jobs=2 --time=2";
 
 fn pgbench(port: u16, options: &str) -> Result<String> {
     let mut command = Command::new("pgbench");
     command.args(["--host=127.0.0.1", "--username=postgres", &format!("--port={port}")]);
-    run(command.args(options.split(' ')).arg("postgres"))
+    servers::run(command.args(options.split(' ')).arg("postgres"))
 }
 
-fn transactions_per_second(port: u16, workload: &str) -> Result<f64> {
+/// The inverse of the throughput of all clients together.
+fn micros_per_transaction(port: u16, workload: &str) -> Result<f64> {
     let output = pgbench(port, &format!("{RUN_OPTIONS} {workload}"))?;
     let rate = output.split_once("tps = ").and_then(|(_, rest)| rest.split(' ').next());
-    Ok(rate.ok_or("pgbench printed no rate")?.parse()?)
+    Ok(1e6 / rate.ok_or("pgbench printed no rate")?.parse::<f64>()?)
 }
 
 /// The three ways to reach the server.
@@ -41,26 +43,20 @@ struct Ports {
     proxy: u16,
 }
 
-/// Prints the rounds of one workload, and returns the proxy's median share.
-fn compare(ports: Ports, workload: &str) -> Result<f64> {
-    println!("pgbench {RUN_OPTIONS} {workload}");
-    let (mut relay_shares, mut proxy_shares) = (Vec::new(), Vec::new());
+/// Reports the proxy's time on one workload against the relay's and a direct connection's.
+fn compare(ports: Ports, label: &str, workload: &str, target: Option<Target>) -> Result<()> {
+    let [mut direct, mut relayed, mut proxied] = [const { Vec::new() }; 3];
     for _ in 0..ROUNDS {
-        let direct = transactions_per_second(ports.server, workload)?;
-        let relayed = transactions_per_second(ports.bare_relay, workload)?;
-        let proxied = transactions_per_second(ports.proxy, workload)?;
-        println!("  tps: {direct:>6.0} direct, {relayed:>6.0} bare relay, {proxied:>6.0} proxy");
-        relay_shares.push(relayed / direct);
-        proxy_shares.push(proxied / direct);
+        direct.push(micros_per_transaction(ports.server, workload)?);
+        relayed.push(micros_per_transaction(ports.bare_relay, workload)?);
+        proxied.push(micros_per_transaction(ports.proxy, workload)?);
     }
-    let (relay, proxy) = (median(relay_shares), median(proxy_shares));
-    println!("  median share: {:.0} % bare relay, {:.0} % proxy", 100.0 * relay, 100.0 * proxy);
-    Ok(proxy)
-}
-
-fn median(mut shares: Vec<f64>) -> f64 {
-    shares.sort_by(f64::total_cmp);
-    shares[shares.len() / 2]
+    let proxied = Measurement::new(label, median(proxied), "µs");
+    let against_direct =
+        proxied.clone().against(&Peer::baseline("Direct connection"), median(direct));
+    Measurement { target, ..against_direct }.report();
+    proxied.against(&Peer::baseline("Bare relay"), median(relayed)).report();
+    Ok(())
 }
 
 /// Copies bytes between each client and the server, and does nothing else.
@@ -79,8 +75,12 @@ fn run_bare_relay(listener: &TcpListener, server_port: u16) -> io::Result<()> {
     }
 }
 
-fn main() -> Result<ExitCode> {
-    let bin_dir = Package::POSTGRES.find(None)?;
+pub(crate) fn run() -> Result<()> {
+    let has_pgbench = Command::new("pgbench").arg("--version").output().is_ok();
+    let Some(bin_dir) = Package::POSTGRES.find(None).ok().filter(|_| has_pgbench) else {
+        report_skipped("PostgreSQL or pgbench is not installed.");
+        return Ok(());
+    };
     let server_port = free_ports(1)?[0];
     let settings = ["listen_addresses=127.0.0.1", "fsync=on"];
     let _server = Postgres::start_at(server_port, &bin_dir, 1, &settings)?;
@@ -99,11 +99,10 @@ fn main() -> Result<ExitCode> {
     thread::spawn(move || run_bare_relay(&listener, server_port));
 
     let ports = Ports { server: server_port, bare_relay, proxy: proxy_port };
-    let share = compare(ports, "--builtin=tpcb-like")?;
-    compare(ports, "--builtin=tpcb-like --protocol=prepared")?;
-    compare(ports, "--builtin=select-only")?;
-    print!("{}", recording.finish()?);
-    let verdict = if share >= TARGET_SHARE { "met" } else { "missed" };
-    println!("The target of {:.0} % was {verdict}.", 100.0 * TARGET_SHARE);
-    Ok(if share >= TARGET_SHARE { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let target = Some(Target::RatioAtMost(MAX_TIME_RATIO));
+    compare(ports, "Default transaction", "--builtin=tpcb-like", target)?;
+    compare(ports, "Prepared statements", "--builtin=tpcb-like --protocol=prepared", None)?;
+    compare(ports, "Single read", "--builtin=select-only", None)?;
+    eprint!("{}", recording.finish()?);
+    Ok(())
 }
