@@ -29,6 +29,7 @@ mod sql_data;
 mod sql_placement;
 mod sql_prepared;
 mod sql_workloads;
+mod tour_figures;
 mod trace_cache;
 mod verdicts;
 
