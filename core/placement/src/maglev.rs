@@ -56,7 +56,7 @@ pub fn populate(size: u32, permutations: &[Permutation], weights: &[u32]) -> Vec
 /// Tables with more slots do not fit in the CPU cache and are built with an occupancy bitmap.
 const BITMAP_THRESHOLD: u32 = 1 << 18;
 
-/// Populates a table incrementally, because filling millions of slots at once would freeze the page.
+/// Populates a table incrementally, because filling a large one at once would freeze the page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct TableBuilder {
     /// For each slot, `FREE` or the index of its node in `skips` and the other lists of nodes.

@@ -1,8 +1,8 @@
 //! How a benchmark reports its results to `cargo xtask bench`.
 //!
 //! Benchmarks run in several programs, but their results end up in one document. A benchmark
-//! therefore formats nothing itself. It prints each [`Report`] as a line of JSON, and the task turns
-//! those lines into tables and a chart.
+//! therefore formats nothing itself. It prints each [`Report`] as a line of JSON, and the task
+//! turns those lines into tables and a chart.
 //!
 //! ```text
 //! Measurement::new("Lookup by key", our_micros, "µs")

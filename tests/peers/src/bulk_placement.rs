@@ -2,6 +2,7 @@
 
 use shardlab::LABS;
 use shardlab::labs::placement;
+use shardlab::labs::placement::views::STRATEGIES;
 use shardlab::session::Session;
 use shardlab_bench_report::Measurement;
 
@@ -15,28 +16,23 @@ const ROUNDS: usize = 3;
 /// A scenario with one cluster per placement strategy.
 fn scenario() -> String {
     let mut text = String::new();
-    for strategy in shardlab::labs::placement::views::STRATEGIES {
+    for strategy in STRATEGIES {
         let name = strategy.split(',').next().unwrap_or(strategy);
         text += &format!("place {name}: {strategy}, 10 nodes\n");
     }
     text + "load 1000000 keys \"{tenant}:{n}\"\n"
 }
 
-/// The time that one strategy took.
-struct StrategyTime {
-    strategy: String,
-    time_ms: f64,
-}
-
 /// The measurements of one round.
 struct RoundTimes {
     keygen_ms: f64,
-    strategy_times: Vec<StrategyTime>,
+    /// In the order of `STRATEGIES`.
+    strategy_ms: Vec<f64>,
 }
 
 impl RoundTimes {
     fn total_ms(&self) -> f64 {
-        self.keygen_ms + self.strategy_times.iter().map(|time| time.time_ms).sum::<f64>()
+        self.keygen_ms + self.strategy_ms.iter().sum::<f64>()
     }
 }
 
@@ -56,15 +52,14 @@ fn time_round(text: &str) -> RoundTimes {
         *phase_ms += step_ms;
         current_cluster = stage.clusters_done;
     }
-    let rows = session.clusters_of::<placement::Process>().into_iter().zip(times_ms).filter_map(
-        |(cluster, placing_ms)| {
-            // Building the strategy's row of the comparison table simulates the join and the leave.
-            let row = time_ms(|| placement::views::comparison_row(session.cluster_nodes(cluster)));
-            let strategy = row.result?.strategy.to_owned();
-            Some(StrategyTime { strategy, time_ms: placing_ms + row.elapsed_ms })
-        },
-    );
-    RoundTimes { keygen_ms, strategy_times: rows.collect() }
+    for (cluster, ms) in session.clusters_of::<placement::Process>().into_iter().zip(&mut times_ms)
+    {
+        // Building the strategy's row of the comparison table simulates the join and the leave.
+        let row = time_ms(|| placement::views::comparison_row(session.cluster_nodes(cluster)));
+        assert!(row.result.is_some(), "every strategy should have placed its keys");
+        *ms += row.elapsed_ms;
+    }
+    RoundTimes { keygen_ms, strategy_ms: times_ms }
 }
 
 pub(crate) fn run() {
@@ -76,7 +71,7 @@ pub(crate) fn run() {
     let part = |name: &str, ms| Measurement::new(format!("A million keys: {name}"), ms, "ms");
     part("all strategies together", best.total_ms()).at_most(2_000.0).report();
     part("generating and hashing", best.keygen_ms).report();
-    for StrategyTime { strategy, time_ms } in &best.strategy_times {
-        part(strategy, *time_ms).report();
+    for (strategy, ms) in STRATEGIES.into_iter().zip(best.strategy_ms) {
+        part(strategy, ms).report();
     }
 }

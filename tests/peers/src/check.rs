@@ -99,7 +99,7 @@ impl Case {
     fn report(&self, times: &CaseTimes, has_peer: bool) {
         let name = match times.peer_timeouts {
             0 => self.name.clone(),
-            count => format!("{} (Porcupine timed out on {count})", self.name),
+            count => format!("{} ({count} timed out)", self.name),
         };
         let mut measurement = Measurement::new(name, times.total_seconds * 1e3, "ms");
         if has_peer {

@@ -9,10 +9,14 @@ use shardlab_bench_report::{Measurement, Peer};
 
 /// Costs with five participants: message delays until the client's reply, messages between groups,
 /// and total consensus rounds.
+///
+/// A round trip takes two delays, or four if the receiver must first replicate a record. For
+/// example, Percolator needs the client's round trip, two to the oracle, which answers under a
+/// lease, and two replicated ones, for the prewrites and the primary's commit.
 const EXPECTED_COSTS: [(&str, [f64; 3]); 4] = [
     ("two-phase", [8.0, 20.0, 11.0]),
     ("parallel", [6.0, 15.0, 5.0]),
-    ("percolator", [18.0, 20.0, 6.0]),
+    ("percolator", [14.0, 20.0, 6.0]),
     ("calvin", [6.0, 15.0, 1.0]),
 ];
 
@@ -52,12 +56,18 @@ pub(crate) fn run() {
 /// The costs do not depend on the machine, so a difference is a wrong answer.
 fn compare_with_theory(protocol: &str, expected: [f64; 3]) {
     // `transfer-writes` counts forced log writes, each of which takes a consensus round.
-    let names = ["latency", "transfer-messages", "transfer-writes"];
-    let mut found = measure("network latency 10ms\ndisk sync 0ms", protocol, 5, names);
-    // Convert the latency from seconds to message delays of 10 ms.
-    found[0] = (found[0] * 100.0).round();
+    let names = ["latency", "transfer-messages", "replication-messages", "transfer-writes"];
+    let [seconds, all_messages, replication_messages, rounds] =
+        measure("network latency 10ms\ndisk sync 0ms", protocol, 5, names);
+    // A message delay is 10 ms. The theory counts messages between groups, and not those that Raft
+    // sends within a group. Both means are rounded to millionths, so their difference is inexact.
+    let delays = (seconds * 100.0).round();
+    let messages = ((all_messages - replication_messages) * 1e3).round() / 1e3;
+    let found = [delays, messages, rounds];
     assert_eq!(found, expected, "the costs of {protocol}");
-    for (cost, count) in ["Message delays", "Messages", "Consensus rounds"].into_iter().zip(found) {
+    for (cost, count) in
+        ["Message delays", "Messages between groups", "Consensus rounds"].into_iter().zip(found)
+    {
         Measurement::new(format!("{cost} of `{protocol}`"), count, "").report();
     }
 }

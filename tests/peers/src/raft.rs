@@ -248,7 +248,7 @@ impl ShardlabCluster {
 
     fn run(batch_size: usize) -> Cost {
         let mut cluster = Self::new();
-        cluster.with_node(0, |node, ctx| node.campaign(ctx));
+        cluster.with_node(0, Node::campaign);
         cluster.run_until_idle();
         cluster.messages = 0;
         let started = cpu_seconds();

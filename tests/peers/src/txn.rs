@@ -118,7 +118,7 @@ fn random_key(rng: &mut Rng) -> i64 {
 
 fn reads() -> f64 {
     timed(preloaded_engine(), |engine| {
-        run_serially(engine, TRANSACTIONS, |rng| Statement::Read(Filter::Key(random_key(rng))))
+        run_serially(engine, TRANSACTIONS, |rng| Statement::Read(Filter::Key(random_key(rng))));
     })
 }
 

@@ -127,8 +127,8 @@ const WORKER: &str = "
 /// Times each placement strategy from the worker's responses: `Placing` while it assigns the keys,
 /// one cluster per strategy, then `RowCount` once all are placed, then a `Row` per strategy. The
 /// wait for a response that completes a strategy is added to that strategy's time; other waits
-/// before the rows count as key generation. Each of the returned `rows` is
-/// [strategy, milliseconds].
+/// before the rows count as key generation. The returned `rows` hold the milliseconds of each
+/// strategy, in the scenario's order.
 const COMPARE_PLACEMENTS: &str = "
     const [text, rounds] = arguments;
     let best = null;
@@ -136,13 +136,12 @@ const COMPARE_PLACEMENTS: &str = "
         const began = performance.now();
         const responses = await run({ Compare: { scenario: text, at_micros: 0, files: [] } }, isDone);
         const totalMs = performance.now() - began;
-        const rows = responses.filter(({ response }) => response.Row)
-            .map(({ response: { Row }, took }) => [Row.strategy, took]);
+        const rows = responses.filter(({ response }) => response.Row).map(({ took }) => took);
         let [keyGenerationMs, placed] = [0, 0];
         for (const { response, took } of responses) {
             const finished = response.Placing?.clusters_placed ?? response.RowCount;
             if (finished === undefined) break;
-            if (finished > placed) rows[placed][1] += took; else keyGenerationMs += took;
+            if (finished > placed) rows[placed] += took; else keyGenerationMs += took;
             placed = finished;
         }
         if (!best || totalMs < best.totalMs)
@@ -169,8 +168,8 @@ fn placement(dist: &Path) -> Result<(), String> {
     };
     part("all strategies together", &result["totalMs"])?.at_most(2_000.0).report();
     part("generating and hashing", &result["keyGenerationMs"])?.report();
-    for row in result["rows"].as_array().into_iter().flatten() {
-        part(row[0].as_str().unwrap_or_default(), &row[1])?.report();
+    for (index, strategy) in STRATEGIES.into_iter().enumerate() {
+        part(strategy, &result["rows"][index])?.report();
     }
     Ok(())
 }

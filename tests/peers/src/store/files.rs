@@ -80,7 +80,12 @@ impl Disk {
                 FileChange::Write(addr, block) => {
                     let path = self.path(addr.file);
                     let block_file = self.files.entry(addr.file).or_insert_with(|| {
-                        let opened = File::options().read(true).write(true).create(true).open(path);
+                        let opened = File::options()
+                            .read(true)
+                            .write(true)
+                            .create(true)
+                            .truncate(false)
+                            .open(path);
                         let file = opened.expect("failed to create the file");
                         BlockFile { file, blocks: BTreeMap::new(), end: 0 }
                     });

@@ -14,11 +14,11 @@ use super::document::{describe_peer, format_number};
 use super::results::Results;
 
 // Positions and sizes are in pixels.
-const WIDTH: f64 = 880.0;
+const WIDTH: f64 = 980.0;
 const MARGIN: f64 = 16.0;
 const LABEL_LEFT: f64 = 110.0;
-const PLOT_LEFT: f64 = 480.0;
-const PLOT_RIGHT: f64 = 770.0;
+const PLOT_LEFT: f64 = 570.0;
+const PLOT_RIGHT: f64 = 860.0;
 const PLOT_TOP: f64 = 78.0;
 const ROW_HEIGHT: f64 = 20.0;
 const BAR_HEIGHT: f64 = 10.0;
