@@ -226,6 +226,8 @@ async function saveForOffline() {
 
 async function start() {
   if (!globalThis.WebAssembly) throw new Error("no WebAssembly");
+  // `saveForOffline` reads this list of requests, which by default ends after 250.
+  performance.setResourceTimingBufferSize(2000);
   showLinkPreview();
   addEventListener("hashchange", showLinkPreview);
   const [bindings, bytes] = await downloadMainModule();

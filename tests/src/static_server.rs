@@ -121,6 +121,14 @@ impl StaticServer {
         Ok(Self { address, state, thread: Some(thread) })
     }
 
+    /// The size of the body that a [compressed](Self::compressed) server sends for `url`.
+    #[must_use]
+    pub fn compressed_size(&self, dist: &Path, url: &str) -> Option<usize> {
+        let path = url.strip_prefix(&format!("http://{}", self.address))?;
+        let (_, body) = self.state.compressed.get(&locate(dist, path)?.file)?;
+        Some(body.len())
+    }
+
     /// The address of the page, ending in a slash.
     #[must_use]
     pub fn address(&self) -> String {

@@ -54,7 +54,7 @@ fn raft_session(dist: &Path) -> Result<(), String> {
 fn sql(dist: &Path) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     // Each query's best time of 15 rounds, in milliseconds.
-    let times = window.run_async("return [...window.wasmBindings.bench_sql(15)];", &[])?;
+    let times = window.run_async("return [...await window.wasmBindings.bench_sql(15)];", &[])?;
     let mean_ms = geometric_mean(numbers(&times)?);
     let in_browser = Measurement::new("The four SQL queries, geometric mean", mean_ms, "ms");
     against_native(in_browser, "query-millis")?.ratio_at_most(1.6).report();
@@ -223,6 +223,7 @@ pub(super) fn open_release_page(dist: &Path) -> Result<ReleasePage, String> {
     let window = Window::open(Engine::Chromium)?;
     window.navigate(&server.address())?;
     window.wait_until("window.wasmBindings")?;
+    window.run_async("await shardlab.loadLabs()", &[])?;
     Ok(ReleasePage { server, window })
 }
 

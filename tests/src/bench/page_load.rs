@@ -1,5 +1,5 @@
-//! Page load benchmark: the time to first paint, with a one-line page as the baseline, and the time
-//! to interactive on a throttled network.
+//! Page load benchmark: what a link downloads, the time to first paint with a one-line page as the
+//! baseline, and the time to interactive on a throttled network.
 
 use std::path::Path;
 
@@ -9,6 +9,48 @@ use shardlab_bench_report::{Measurement, Peer, median};
 use crate::paths;
 use crate::static_server::{Encoding, StaticServer};
 use crate::webdriver::{Engine, Window};
+
+/// A link whose download is measured.
+struct Link {
+    name: &'static str,
+    fragment: &'static str,
+    /// An element that appears once everything that the link needs has arrived.
+    landmark: &'static str,
+    target_megabytes: Option<f64>,
+}
+
+const LINKS: [Link; 5] = [
+    Link {
+        name: "Raft",
+        fragment: "#gallery=raft-election",
+        landmark: "#stage",
+        target_megabytes: Some(2.5),
+    },
+    Link {
+        name: "a ring",
+        fragment: "#gallery=four-to-five",
+        landmark: "#stage",
+        target_megabytes: Some(2.5),
+    },
+    Link {
+        name: "a SQL cluster",
+        fragment: "#gallery=sql-joins",
+        landmark: "#stage",
+        target_megabytes: Some(4.0),
+    },
+    Link {
+        name: "a lesson on Raft",
+        fragment: "#learn/lessons/leader-election",
+        landmark: ".story",
+        target_megabytes: None,
+    },
+    Link {
+        name: "the advisor's form",
+        fragment: "#advisor",
+        landmark: ".advisor",
+        target_megabytes: None,
+    },
+];
 
 /// Loads per page, interleaved, each in a fresh browser.
 const LOADS: usize = 9;
@@ -53,6 +95,7 @@ const INSTRUMENTATION: &str = "
 
 /// Benchmarks the built site in `dist`.
 pub(super) fn page_load(dist: &Path) -> Result<(), String> {
+    report_link_downloads(dist)?;
     let baseline = paths::scratch().join("one-line");
     paths::create_dir(&baseline)?;
     std::fs::write(baseline.join("index.html"), BASELINE_HTML)
@@ -75,6 +118,31 @@ pub(super) fn page_load(dist: &Path) -> Result<(), String> {
         .report();
     report_time_to_interactive(dist, Encoding::Gzip)?;
     report_time_to_interactive(dist, Encoding::Brotli)
+}
+
+/// Reports the gzipped size and the number of all files that each link requests, the HTML included.
+fn report_link_downloads(dist: &Path) -> Result<(), String> {
+    const REQUESTED_URLS: &str = "return [...new Set(performance.getEntries()
+        .filter(entry => entry.initiatorType).map(entry => entry.name))]";
+    let site = StaticServer::compressed(dist, Encoding::Gzip)?;
+    for Link { name, fragment, landmark, target_megabytes } in LINKS {
+        let window = Window::open(Engine::Chromium)?;
+        window.navigate(&format!("{}{fragment}", site.address()))?;
+        window.find(landmark)?;
+        let urls = window.run(REQUESTED_URLS, &[])?;
+        let urls = urls.as_array().into_iter().flatten().filter_map(|url| url.as_str());
+        // The browser reports no size for a response that has passed through the service worker.
+        let sizes = Vec::from_iter(urls.filter_map(|url| site.compressed_size(dist, url)));
+        let megabytes = sizes.iter().sum::<usize>() as f64 / 1e6;
+        let download =
+            Measurement::new(format!("Link to {name}: gzipped download"), megabytes, "MB");
+        match target_megabytes {
+            Some(target) => download.at_most(target).report(),
+            None => download.report(),
+        }
+        Measurement::new(format!("Link to {name}: files"), sizes.len() as f64, "").report();
+    }
+    Ok(())
 }
 
 /// Reports the time to interactive from a host that compresses with `encoding`.
