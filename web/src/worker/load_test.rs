@@ -12,7 +12,7 @@ const EVENTS_PER_STEP: u32 = 5_000;
 
 /// The scenario that the job will run, or `None` if its plan cannot be tested.
 pub(super) fn scenario(job: &LoadTestJob) -> Option<String> {
-    Some(LoadTest::new(&Plan::new((*job.0).clone())).ok()?.scenario())
+    Some(LoadTest::new(&Plan::new(*job.0)).ok()?.scenario())
 }
 
 pub(super) async fn run(job: LoadTestJob) {
