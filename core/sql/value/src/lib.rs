@@ -59,7 +59,7 @@ pub use enumeration::EnumValue;
 pub use error::{SqlError, SqlResult};
 pub use float_text::format_real;
 pub use json::Json;
-pub use like::{checked_like, like};
+pub use like::{SimplePattern, checked_like, like};
 pub use record::{Record, RecordColumn};
 pub use round::rounded;
 pub use sqlstate::SqlState;

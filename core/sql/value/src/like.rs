@@ -47,12 +47,8 @@ fn matches_pattern(
     ignore_case: bool,
     dialect: Dialect,
 ) -> SqlResult<bool> {
-    let needs_slow_path = |pattern_char: u8| {
-        pattern_char == b'_'
-            || escape.is_some_and(|escape| !escape.is_ascii() || escape as u8 == pattern_char)
-    };
-    if !ignore_case && !pattern.bytes().any(needs_slow_path) {
-        return Ok(matches_segments(text, pattern));
+    if !ignore_case && let Some(simple) = SimplePattern::new(pattern, escape) {
+        return Ok(simple.matches(text));
     }
     let chars_match = |left: char, right: char| match dialect {
         _ if !ignore_case => left == right,
@@ -98,21 +94,47 @@ fn matches_pattern(
     Err(SqlError::new(SqlState::ProgramLimitExceeded, message))
 }
 
-/// A fast path for patterns whose only wildcard is `%`. The first literal part must start the text
-/// and the last must end it. The others must occur in between, in order.
-fn matches_segments(mut text: &str, pattern: &str) -> bool {
-    let mut parts = pattern.split(['%']);
-    let first = parts.next().unwrap_or_default();
-    let Some(last) = parts.next_back() else { return text == first };
-    let Some(rest) = text.strip_prefix(first).and_then(|rest| rest.strip_suffix(last)) else {
-        return false;
-    };
-    text = rest;
-    for part in parts.filter(|part| !part.is_empty()) {
-        let Some(pos) = find_part(text, part) else { return false };
-        text = &text[pos + part.len()..];
+/// A case-sensitive pattern whose only wildcard is `%`, which needs no backtracking. Its first
+/// literal part must start the text and its last must end it. The others must occur in between, in
+/// order.
+#[derive(Clone, Copy, Debug)]
+pub struct SimplePattern<'p> {
+    first: &'p str,
+    /// The inner parts, separated by `%`.
+    middle: &'p str,
+    /// `None` if the pattern has no wildcard.
+    last: Option<&'p str>,
+}
+
+impl<'p> SimplePattern<'p> {
+    /// Returns `None` if `pattern` contains `_`, or may contain the `escape` character.
+    #[must_use]
+    pub fn new(pattern: &'p str, escape: Option<char>) -> Option<Self> {
+        let is_special = |byte: u8| {
+            byte == b'_' || escape.is_some_and(|escape| !escape.is_ascii() || escape as u8 == byte)
+        };
+        if pattern.bytes().any(is_special) {
+            return None;
+        }
+        let Some((first, rest)) = pattern.split_once(['%']) else {
+            return Some(Self { first: pattern, middle: "", last: None });
+        };
+        let (middle, last) = rest.rsplit_once(['%']).unwrap_or(("", rest));
+        Some(Self { first, middle, last: Some(last) })
     }
-    true
+
+    /// Whether all of `text` matches.
+    #[must_use]
+    pub fn matches(&self, text: &str) -> bool {
+        let Some(last) = self.last else { return text == self.first };
+        let inner = text.strip_prefix(self.first).and_then(|rest| rest.strip_suffix(last));
+        let Some(mut text) = inner else { return false };
+        for part in self.middle.split(['%']).filter(|part| !part.is_empty()) {
+            let Some(pos) = find_part(text, part) else { return false };
+            text = &text[pos + part.len()..];
+        }
+        true
+    }
 }
 
 /// The byte offset of `part`, which is not empty. The standard library's search takes linear time,
@@ -120,6 +142,10 @@ fn matches_segments(mut text: &str, pattern: &str) -> bool {
 fn find_part(text: &str, part: &str) -> Option<usize> {
     if part.len() > SHORT_PART_BYTES {
         return text.find(part);
+    }
+    // Most rows do not match, and `contains` has a SIMD implementation that `find` lacks.
+    if !text.contains(part) {
+        return None;
     }
     let part = part.as_bytes();
     let (head, tail) = (part[0], part[part.len() - 1]);

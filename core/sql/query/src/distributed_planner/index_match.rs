@@ -15,6 +15,7 @@ use crate::catalog::{Index, Table};
 use crate::executor::{KeyInterner, PhysicalExpr};
 use crate::optimizer::{MAX_UNHASHED_KEYS, compile_scalar};
 use crate::plan::{ColumnId, Expr, PlanExpr};
+use crate::statistics::row_count;
 use crate::storage::{AccessPath, IndexRange};
 use alloc::vec;
 use alloc::vec::Vec;
@@ -28,6 +29,9 @@ const MAX_NON_LITERAL_IN_LIST: usize = 64;
 const EQUALITY_SCORE: u32 = 4;
 /// Index score of a key column restricted to a list of values.
 const IN_LIST_SCORE: u32 = 3;
+/// The rows of a correlated subquery are not prefetched if its table is more than this many times
+/// as large as the outer table.
+const MAX_PREFETCH_SIZE_RATIO: u64 = 16;
 
 /// An [`IndexRange`] before its expressions are compiled.
 #[derive(Default)]
@@ -158,7 +162,24 @@ impl Planner<'_> {
                 high: compile(high.as_slice())?,
             });
         }
-        Ok(AccessPath::Index { index: best_index, ranges: compiled })
+        let prefetch_key = self.prefetch_key(table, &table.indexes[best_index], &best.prefix);
+        Ok(AccessPath::Index { index: best_index, ranges: compiled, prefetch_key })
+    }
+
+    /// The columns of `index`, if lookups of `prefix` may be prefetched. That builds column vectors
+    /// for all of `table`, which is out of proportion if the outer table is much smaller.
+    fn prefetch_key(
+        &self,
+        table: &Table,
+        index: &Index,
+        prefix: &[PlanExpr],
+    ) -> Option<Vec<usize>> {
+        let Expr::Column(outer_column) = prefix.first()? else { return None };
+        let outer_table = &self.column_info.get(*outer_column as usize)?.source.as_ref()?.table;
+        let max_rows = row_count(self.row_counts, outer_table) * MAX_PREFETCH_SIZE_RATIO;
+        // A partial index has fewer rows than the column vectors.
+        (index.predicate.is_none() && row_count(self.row_counts, table) <= max_rows)
+            .then(|| index.columns.clone())
     }
 
     /// The ranges of `index` that contain all rows satisfying `conditions`. `columns` are the IDs

@@ -14,6 +14,8 @@
 //! failure the operator reruns row by row, so errors raised here never reach the user.
 
 use super::column_vector::{ColumnVector, PrimitiveVector, gather};
+use super::prefetch::has_lookup;
+use super::range_filter::{RangeSelection, select_range};
 use super::vectorized_expr::TRUE;
 use super::{
     ColumnSlot, Executor, HashAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, SubPlan,
@@ -46,6 +48,12 @@ pub(super) struct Batch<'b> {
     pub(super) len: usize,
 }
 
+/// Receives the batches of an operator one by one.
+pub(super) type BatchSink<'s> = dyn FnMut(&Batch<'_>) -> SqlResult<()> + 's;
+
+/// Receives a row of a batch with its position.
+type BatchRowVisitor<'v> = dyn FnMut(usize, &[Value]) -> SqlResult<()> + 'v;
+
 impl ChunkSelection<'_> {
     /// The position in the chunk of the selected row number `pos`.
     pub(super) fn row_index(&self, pos: usize) -> usize {
@@ -67,14 +75,14 @@ struct InputColumn<'i, 'b> {
     position: usize,
 }
 
-/// The positions of the items that differ from `excluded`. Matches are unpredictable, so the loop
+/// The positions of the items that satisfy `is_selected`. Matches are unpredictable, so the loop
 /// avoids a branch: it writes every position, but keeps it only by advancing `count`.
-pub(super) fn positions_except(items: &[u32], excluded: u32) -> Vec<u32> {
+pub(super) fn positions_where<T: Copy>(items: &[T], is_selected: impl Fn(T) -> bool) -> Vec<u32> {
     let (mut selection, mut count) = (vec![0; items.len()], 0);
     let out = &mut selection[..];
     for (pos, item) in items.iter().enumerate() {
         out[count] = pos as u32;
-        count += usize::from(*item != excluded);
+        count += usize::from(is_selected(*item));
     }
     selection.truncate(count);
     selection
@@ -105,6 +113,23 @@ impl<'b> Batch<'b> {
             scratch.extend((0..input.width).map(|column| input.value(column, pos)));
         }
         RowRef::transient(scratch)
+    }
+
+    /// Visits each row, assembled from `columns` alone. Its other values are NULL.
+    pub(super) fn for_each_row(
+        &self,
+        columns: &[usize],
+        visit: &mut BatchRowVisitor<'_>,
+    ) -> SqlResult<()> {
+        let vectors: Vec<_> = columns.iter().map(|column| self.column(*column)).collect();
+        let mut row = vec![Value::Null; self.width()];
+        for pos in 0..self.len {
+            for (column, vector) in columns.iter().zip(&vectors) {
+                row[*column] = vector.value(pos);
+            }
+            visit(pos, &row)?;
+        }
+        Ok(())
     }
 
     fn locate_column(&self, mut column: usize) -> Option<InputColumn<'_, 'b>> {
@@ -206,10 +231,14 @@ pub(super) fn columns_for_whole_rows(plan: &PhysicalPlan) -> Vec<usize> {
     }
 }
 
-/// Whether `plan` is a join, possibly under filters and projections.
-pub(super) fn has_join(plan: &PhysicalPlan) -> bool {
+/// Whether a consumer of rows should still run `plan` in batches. A join and a filter that can
+/// prefetch gain from that, whereas any other filter over a scan uses batches by itself.
+pub(super) fn is_faster_in_batches(plan: &PhysicalPlan) -> bool {
     match plan {
-        PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => has_join(input),
+        PhysicalPlan::Filter(input, conditions) => {
+            is_faster_in_batches(input) || conditions.iter().any(has_lookup)
+        }
+        PhysicalPlan::Project(input, _) => is_faster_in_batches(input),
         plan => matches!(plan, PhysicalPlan::Join(_)),
     }
 }
@@ -264,16 +293,15 @@ impl Executor<'_> {
         &self,
         plan: &PhysicalPlan,
         required: &[usize],
-        visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
+        visit: &mut BatchSink<'_>,
     ) -> SqlResult<()> {
         match plan {
             _ if !self.is_vectorizable(plan) => self.batch_rows(plan, visit),
             PhysicalPlan::Filter(input, conditions) => {
                 let required = with_referenced_columns(required, conditions);
-                self.for_each_batch(input, &required, &mut |batch| {
-                    let batch = self.filter_batch(conditions, batch.clone())?;
-                    if batch.len == 0 { Ok(()) } else { visit(&batch) }
-                })
+                let mut source =
+                    |sink: &mut BatchSink<'_>| self.for_each_batch(input, &required, sink);
+                self.filter_batches(plan, conditions, &mut source, visit)
             }
             PhysicalPlan::Project(input, exprs) => {
                 self.for_each_batch(input, &with_referenced_columns(&[], exprs), &mut |batch| {
@@ -289,7 +317,10 @@ impl Executor<'_> {
                     visit(&Batch { inputs: vec![projected], len: batch.len })
                 })
             }
-            PhysicalPlan::Join(join) => self.join_batches(join, required, visit),
+            PhysicalPlan::Join(join) => {
+                let mut source = |sink: &mut BatchSink<'_>| self.join_batches(join, required, sink);
+                self.filter_batches(plan, &join.residual, &mut source, visit)
+            }
             _ => {
                 for chunk in self.full_scan_chunks(plan).unwrap_or_default() {
                     self.charge_rows(chunk.rows.len())?;
@@ -301,11 +332,7 @@ impl Executor<'_> {
     }
 
     /// Runs `plan` row by row, and packs its rows into batches.
-    fn batch_rows(
-        &self,
-        plan: &PhysicalPlan,
-        visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
-    ) -> SqlResult<()> {
+    fn batch_rows(&self, plan: &PhysicalPlan, visit: &mut BatchSink<'_>) -> SqlResult<()> {
         let mut visit_rows = |rows: Vec<Row>| visit(&Batch::from_chunk(&Chunk::from_rows(rows)));
         let mut rows = Vec::new();
         self.execute(plan, &mut |row| {
@@ -321,23 +348,22 @@ impl Executor<'_> {
     /// Narrows a batch to the rows that satisfy all `conditions`.
     pub(super) fn filter_batch<'b>(
         &self,
-        conditions: &[PhysicalExpr],
+        mut conditions: &[PhysicalExpr],
         mut batch: Batch<'b>,
     ) -> SqlResult<Batch<'b>> {
-        for condition in conditions {
-            if batch.len == 0 {
-                break;
-            }
-            let truths = self.evaluate_predicate_batch(condition, &batch)?;
-            // Branch-free: every position is written, but only a true one advances `count`.
-            let (mut selection, mut count) = (vec![0; batch.len], 0);
-            let out = &mut selection[..];
-            for (pos, truth) in truths.iter().enumerate() {
-                out[count] = pos as u32;
-                count += usize::from(*truth == TRUE);
-            }
-            if count < batch.len {
-                batch = batch.select(&selection[..count]);
+        while let Some(condition) = conditions.first()
+            && batch.len > 0
+        {
+            let (selection, applied_count) = match select_range(conditions, &batch) {
+                Some(RangeSelection { selection, condition_count }) => (selection, condition_count),
+                None => {
+                    let truths = self.evaluate_predicate_batch(condition, &batch)?;
+                    (positions_where(&truths, |truth| truth == TRUE), 1)
+                }
+            };
+            conditions = &conditions[applied_count..];
+            if selection.len() < batch.len {
+                batch = batch.select(&selection);
             }
         }
         Ok(batch)

@@ -18,8 +18,9 @@
 //! (9, 30)    (0, 9) -> 1      (1, 30) -> 1
 //! ```
 //!
-//! Small codes after the prefix 0, such as the values of a serial key, index an array directly. All
-//! other pairs go into a hash table.
+//! Small codes after the prefix 0, such as the values of a serial key, index an array directly. A key
+//! with many prefixes often has only one code after each, as in `GROUP BY id, name`. The first code
+//! after a prefix is therefore kept in an array too. All other pairs go into a hash table.
 
 use super::KeyInterner;
 use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
@@ -36,6 +37,9 @@ const MAX_DIRECT_SLOTS_PER_KEY: u64 = 64;
 const CACHED_DIRECT_SLOTS: u64 = 1 << 17;
 /// Limits the direct-address table to 64 MB.
 const MAX_DIRECT_SLOTS: u64 = 1 << 24;
+/// The first codes after prefixes with lower IDs are hashed. With so few prefixes, the hash table
+/// stays in the CPU cache, and choosing between it and the array would cost a mispredicted branch.
+const MIN_ARRAY_PREFIX_ID: u32 = 1024;
 /// Moves a prefix clear of the low bits, in which small codes differ, before both are hashed.
 const PREFIX_SHIFT: u32 = 36;
 /// The code of a value that is not in the dictionary. It matches no key, as IDs are not negative.
@@ -74,11 +78,13 @@ struct Level {
     dictionary: KeyInterner,
     /// IDs indexed by code, for small non-NULL codes with prefix 0, as in the first column.
     direct: Vec<u32>,
+    /// The first key that was inserted with each prefix, indexed by `Prefix::array_position`.
+    first_keys: Vec<Bucket>,
     /// Linear-probing table for all other keys.
     buckets: Vec<Bucket>,
     /// The number of keys in `buckets`.
     hashed_count: usize,
-    /// The number of keys in both tables, which is also the next ID.
+    /// The number of keys in all tables, which is also the next ID.
     id_count: u32,
 }
 
@@ -88,6 +94,10 @@ struct Bucket {
     code: i64,
     prefix: Prefix,
     id: u32,
+}
+
+impl Bucket {
+    const EMPTY: Self = Self { code: 0, prefix: Prefix::DIRECT, id: NO_ENTRY };
 }
 
 /// The ID of a key's earlier columns, and whether the next column is NULL, since no code is free to
@@ -102,6 +112,12 @@ impl Prefix {
     #[inline(always)]
     fn new(id: u32, is_next_null: bool) -> Self {
         Self(id * 2 + u32::from(is_next_null))
+    }
+
+    /// The position in `Level::first_keys`; `None` if all keys with this prefix are kept elsewhere.
+    #[inline(always)]
+    fn array_position(self) -> Option<usize> {
+        (self.0 / 2).checked_sub(MIN_ARRAY_PREFIX_ID).map(|position| position as usize)
     }
 }
 
@@ -125,6 +141,26 @@ impl Level {
         }
     }
 
+    /// The ID of the key, or `NO_ENTRY`.
+    #[inline(always)]
+    fn find(&self, code: i64, prefix: Prefix) -> u32 {
+        let is_direct = prefix == Prefix::DIRECT && (code as u64) < self.direct.len() as u64;
+        // A small code may be in `buckets`, if `direct` had a lower limit when it was inserted.
+        if is_direct && self.direct[code as usize] != NO_ENTRY {
+            return self.direct[code as usize];
+        }
+        if let Some(position) = prefix.array_position() {
+            let first = self.first_keys.get(position).unwrap_or(&Bucket::EMPTY);
+            if first.id == NO_ENTRY || (first.code == code && first.prefix == prefix) {
+                return first.id;
+            }
+        }
+        if self.hashed_count == 0 {
+            return NO_ENTRY;
+        }
+        self.buckets[Self::find_bucket(&self.buckets, code, prefix)].id
+    }
+
     /// Assigns the next ID. The batch size `rows` estimates the key count, to size `direct`.
     fn insert(&mut self, code: i64, prefix: Prefix, rows: usize) -> u32 {
         let id = self.id_count;
@@ -140,10 +176,19 @@ impl Level {
             self.direct[code as usize] = id;
             return id;
         }
+        if let Some(position) = prefix.array_position() {
+            if self.first_keys.len() <= position {
+                self.first_keys.resize(position + 1, Bucket::EMPTY);
+            }
+            if self.first_keys[position].id == NO_ENTRY {
+                self.first_keys[position] = Bucket { code, prefix, id };
+                return id;
+            }
+        }
         self.hashed_count += 1;
         // Probe sequences stay short while the table is at most half full.
         if self.hashed_count * 2 > self.buckets.len() {
-            self.rehash((self.hashed_count * 4).next_power_of_two());
+            self.rehash((self.hashed_count * 2).next_power_of_two());
         }
         let pos = Self::find_bucket(&self.buckets, code, prefix);
         self.buckets[pos] = Bucket { code, prefix, id };
@@ -151,9 +196,7 @@ impl Level {
     }
 
     fn rehash(&mut self, bucket_count: usize) {
-        let empty_buckets =
-            vec![Bucket { code: 0, prefix: Prefix::DIRECT, id: NO_ENTRY }; bucket_count];
-        for bucket in core::mem::replace(&mut self.buckets, empty_buckets) {
+        for bucket in core::mem::replace(&mut self.buckets, vec![Bucket::EMPTY; bucket_count]) {
             if bucket.id != NO_ENTRY {
                 let pos = Self::find_bucket(&self.buckets, bucket.code, bucket.prefix);
                 self.buckets[pos] = bucket;
@@ -222,12 +265,7 @@ impl Level {
             let prefix = Prefix::new(ids[pos], is_null_value);
             // The raw value of a NULL is arbitrary, but all NULLs must get the same ID.
             let code = if is_null_value { 0 } else { codes[pos] };
-            let is_direct = prefix == Prefix::DIRECT && (code as u64) < self.direct.len() as u64;
-            let mut id = if is_direct { self.direct[code as usize] } else { NO_ENTRY };
-            // A small code may be in `buckets`, if `direct` had a lower limit when it was inserted.
-            if self.hashed_count > 0 && id == NO_ENTRY {
-                id = self.buckets[Self::find_bucket(&self.buckets, code, prefix)].id;
-            }
+            let mut id = self.find(code, prefix);
             if on_missing == OnMissing::Insert && id == NO_ENTRY {
                 id = self.insert(code, prefix, rows);
             }
@@ -236,10 +274,11 @@ impl Level {
     }
 
     /// The value's code, which is its ID in the dictionary.
-    fn encode(&mut self, value: Value, on_missing: OnMissing) -> i64 {
+    fn encode(&mut self, value: &Value, on_missing: OnMissing) -> i64 {
+        let key = core::slice::from_ref(value);
         match on_missing {
-            OnMissing::Insert => self.dictionary.intern(&[value]).id as i64,
-            OnMissing::Skip => self.dictionary.find(&[value]).map_or(UNKNOWN_CODE, |id| id as i64),
+            OnMissing::Insert => self.dictionary.intern(key).id as i64,
+            OnMissing::Skip => self.dictionary.find(key).map_or(UNKNOWN_CODE, |id| id as i64),
         }
     }
 }
@@ -285,7 +324,7 @@ impl BatchInterner {
         for key in values.chunks(self.levels.len().max(1)) {
             let mut id = [0];
             for (level, value) in self.levels.iter_mut().zip(key) {
-                let code = level.encode(value.clone(), OnMissing::Insert);
+                let code = level.encode(value, OnMissing::Insert);
                 level.extend_prefixes(&mut id, &[code], /* nulls */ &[], OnMissing::Insert);
             }
         }
@@ -320,12 +359,12 @@ impl BatchInterner {
                 Some(dictionary) => {
                     let entries = dictionary.entries.iter();
                     let entry_codes: Vec<i64> =
-                        entries.map(|entry| level.encode(entry.clone(), on_missing)).collect();
+                        entries.map(|entry| level.encode(entry, on_missing)).collect();
                     gather(&entry_codes, Some(dictionary.codes)).into_owned()
                 }
-                None => {
-                    (0..row_count).map(|row| level.encode(vector.value(row), on_missing)).collect()
-                }
+                None => (0..row_count)
+                    .map(|row| level.encode(&vector.borrow_value(row), on_missing))
+                    .collect(),
             };
             level.extend_prefixes(&mut ids, &codes, /* nulls */ &[], on_missing);
         }

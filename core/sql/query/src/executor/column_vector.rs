@@ -229,19 +229,34 @@ impl ColumnVector<'static> {
 }
 
 impl ColumnVector<'_> {
-    fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         match self {
             Self::Primitive(vector) => vector.values.len(),
             Self::Dictionary(codes, _) => codes.len(),
         }
     }
 
+    #[inline]
     pub(super) fn value(&self, pos: usize) -> Value {
         match self {
             Self::Primitive(vector) if is_null(&vector.nulls, pos) => Value::Null,
             Self::Primitive(vector) => vector.data_type.decode(vector.values[pos]),
             Self::Dictionary(codes, dictionary) => dictionary[codes[pos] as usize].clone(),
         }
+    }
+
+    /// Like `value`, but borrows from a dictionary. Cloning a string writes to its reference count,
+    /// which is often a cache miss.
+    pub(super) fn borrow_value(&self, pos: usize) -> Cow<'_, Value> {
+        match self {
+            Self::Primitive(_) => Cow::Owned(self.value(pos)),
+            Self::Dictionary(codes, dictionary) => Cow::Borrowed(&dictionary[codes[pos] as usize]),
+        }
+    }
+
+    /// False only if no row is NULL.
+    pub(super) fn may_have_nulls(&self) -> bool {
+        !matches!(self, Self::Primitive(vector) if vector.nulls.is_empty())
     }
 
     pub(super) fn is_null(&self, pos: usize) -> bool {

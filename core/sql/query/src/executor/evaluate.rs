@@ -9,6 +9,7 @@
 //! `Correlated` one runs for each outer row. The parent module explains what it means to *charge*
 //! rows and memory.
 
+use super::correlated_lookup::without_plain_select_list;
 use super::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
 use crate::plan::{ChainStep, Expr, Function, WhenClause};
 use alloc::format;
@@ -22,7 +23,7 @@ use shardlab_sql_value::{
 
 /// Matching a string of this length or more with LIKE is reported as progress, so that it can be
 /// canceled.
-const LONG_STRING_BYTES: usize = 1024;
+pub(super) const LONG_STRING_BYTES: usize = 1024;
 /// Bytes matched by LIKE that count as one row of work.
 const LIKE_BYTES_PER_ROW: u64 = 16;
 /// The bytes by which constant folding may enlarge a plan at one operator.
@@ -179,8 +180,7 @@ impl Executor<'_> {
                         Value::Null => return Ok(None),
                         escape => escape_character(&escape.to_text(self.dialect))?,
                     },
-                    None if self.dialect.is_sqlite() => None,
-                    None => Some('\\'),
+                    None => self.default_like_escape(),
                 };
                 negate_if(self.matches_like(text, pattern, escape, *options)?, options.negated)
             }
@@ -190,6 +190,11 @@ impl Executor<'_> {
                 return self.truth_value_of(value);
             }
         })
+    }
+
+    /// The escape character of a LIKE without an ESCAPE clause.
+    pub(super) fn default_like_escape(&self) -> Option<char> {
+        (!self.dialect.is_sqlite()).then_some('\\')
     }
 
     /// Whether `text` matches `pattern`, before any negation; `None` if either is NULL.
@@ -272,7 +277,7 @@ impl Executor<'_> {
             SubPlan::Materialized(stage) => Ok(!self.stage_output(*stage)?.rows().is_empty()),
             SubPlan::Correlated { plan, .. } => {
                 let mut found = false;
-                self.run_correlated(plan, row, &mut |_| {
+                self.run_correlated(without_plain_select_list(plan), row, &mut |_| {
                     found = true;
                     Ok(RowFlow::Stop)
                 })?;

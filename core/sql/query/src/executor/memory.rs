@@ -16,7 +16,7 @@
 use super::{Executor, OuterRow, PhysicalPlan, RowFlow, RowSink, report_progress};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_sql_value::memory::{payload_bytes, row_bytes};
+use shardlab_sql_value::memory::{ROW_BYTES, VALUE_BYTES, payload_bytes, row_bytes};
 use shardlab_sql_value::{Decimal, SqlResult, Value};
 
 /// Shorter values are charged only with the rows that keep them.
@@ -90,6 +90,11 @@ impl Executor<'_> {
     pub(super) fn charge_memory(&self, bytes: u64) -> SqlResult<()> {
         self.require_memory(bytes)?;
         self.meter.memory.charge(bytes)
+    }
+
+    /// Charges `rows` rows that were copied into `columns` column vectors, and their index.
+    pub(super) fn charge_vectors(&self, rows: usize, columns: usize) -> SqlResult<()> {
+        self.charge_memory(rows as u64 * (ROW_BYTES + columns as u64 * VALUE_BYTES))
     }
 
     /// Charges a key that was added to a hash table. The table's arrays grow by doubling, so they

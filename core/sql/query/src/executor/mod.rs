@@ -22,17 +22,21 @@ mod batch_interner;
 mod buffered_aggregate;
 mod column_vector;
 mod composite;
+mod correlated_lookup;
 mod cross_join_guard;
 mod evaluate;
 mod frame;
 mod function;
 mod function_scan;
 mod join;
+mod join_index;
 mod key_interner;
 mod lateral;
 mod memory;
+mod prefetch;
 mod probe;
 mod random;
+mod range_filter;
 mod regression;
 mod scanned_columns;
 mod scans;
@@ -55,6 +59,7 @@ pub(crate) use evaluate::evaluate_for_folding;
 pub(crate) use function::call as call_function;
 pub use join::{HashJoin, JoinKey, JoinType};
 pub use key_interner::{Interned, KeyInterner};
+pub use prefetch::Prefetched;
 pub use probe::SubqueryProbe;
 pub use scanned_columns::visit_scanned_columns;
 pub use scans::{has_subquery, may_satisfy};
@@ -190,6 +195,8 @@ pub struct Executor<'r> {
     pub stage_outputs: &'r [Option<Rc<StageOutput>>],
     /// The current row of the enclosing query, while a correlated subquery runs.
     pub outer: Option<&'r OuterRow<'r>>,
+    /// The rows that were fetched in advance for the correlated subqueries that are running.
+    pub prefetched: Option<&'r Prefetched<'r>>,
     pub meter: &'r ResourceMeter,
 }
 
@@ -330,7 +337,7 @@ pub struct OuterRow<'r> {
 impl<'r> Executor<'r> {
     /// An executor without tables or stage outputs.
     pub fn scalar(dialect: Dialect, meter: &'r ResourceMeter) -> Self {
-        Self { dialect, store: None, stage_outputs: &[], outer: None, meter }
+        Self { dialect, store: None, stage_outputs: &[], outer: None, prefetched: None, meter }
     }
 
     /// Counts `rows` against the work limit.
@@ -395,8 +402,7 @@ impl<'r> Executor<'r> {
                 (0..batch.len).try_for_each(|pos| keep(&mut rows, batch.row(pos, &mut scratch)))
             })
         };
-        // Only a join gains from batches here, since a filter over a scan uses them by itself.
-        if batch::has_join(plan)
+        if batch::is_faster_in_batches(plan)
             && self.is_vectorizable(plan)
             && self.try_vectorized(&mut collect_batches)
         {

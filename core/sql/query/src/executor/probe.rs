@@ -7,11 +7,11 @@
 //! probe side of a hash join does (see `join`).
 //!
 //! A probe may return rows that fail other conditions, so the planner keeps the filter above it.
+//! A vectorized filter needs no such table, because it knows all outer keys (see `prefetch`).
 
 use super::batch::Batch;
-use super::batch_interner::KeyEncoding;
 use super::join::{JoinHashTable, NO_ENTRY};
-use super::vectorized_join::JoinIndex;
+use super::join_index::JoinIndex;
 use super::{
     ColumnSlot, ColumnVector, Executor, JoinKey, PhysicalExpr, PhysicalPlan, RowFlow, RowRef,
     RowSink,
@@ -21,9 +21,9 @@ use crate::storage::{AccessPath, Chunk};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql_value::SqlResult;
-use shardlab_sql_value::memory::{ROW_BYTES, VALUE_BYTES};
+use core::cell::RefCell;
 use shardlab_sql_value::operator::Comparison;
+use shardlab_sql_value::{SqlResult, Value};
 
 /// The operator that yields the rows of `input` whose keys equal those of the current outer row.
 #[derive(Clone, Debug, PartialEq)]
@@ -50,9 +50,15 @@ pub(super) struct CachedTable {
 #[derive(Clone, Debug)]
 enum ProbeTable {
     Rows(Rc<JoinHashTable>),
-    /// An index over a table's chunks, which avoids copying the rows. The vector locates each
-    /// indexed row.
-    Chunks(JoinIndex, Vec<RowLocation>),
+    Chunks(Rc<ChunkIndex>),
+}
+
+/// An index over a table's chunks, which avoids copying the rows.
+#[derive(Debug)]
+struct ChunkIndex {
+    index: RefCell<JoinIndex>,
+    /// Locates each indexed row.
+    locations: Vec<RowLocation>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -110,46 +116,61 @@ impl Executor<'_> {
         probe: &Rc<SubqueryProbe>,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
-        // The resource meter also caches the hash tables.
-        let tables = &self.meter.probe_tables;
-        let table_index = self.ensure_probe_table(probe)?;
+        if let PhysicalPlan::Scan(_, access, _) = &probe.input
+            && let Some(flow) = self.emit_prefetched(access, sink)
+        {
+            return flow;
+        }
+        let table = self.ensure_probe_table(probe)?;
         // The outer expressions read only the enclosing query's row, so the local row is empty.
         let key = probe.keys.iter().map(|key| self.evaluate(&key.probe, &[]));
         let key = key.collect::<SqlResult<Vec<_>>>()?;
-        // Rows with equal keys form a list, linked through `next_in_chain` and ended by `NO_ENTRY`.
-        let mut next_match = match &mut tables.borrow_mut()[table_index].table {
-            ProbeTable::Rows(table) => {
-                table.keys.find(&key).map_or(NO_ENTRY, |key_id| table.chain_heads[key_id])
+        match table {
+            ProbeTable::Rows(table) => self.probe_rows(&table, &key, sink),
+            ProbeTable::Chunks(table) => {
+                let chunks = self.full_scan_chunks(&probe.input).unwrap_or_default();
+                self.probe_chunks(&table, chunks, key, sink)
             }
-            ProbeTable::Chunks(index, _) => {
-                let vectors: Vec<_> =
-                    key.into_iter().map(|value| ColumnVector::from_values(vec![value])).collect();
-                let probe_row_count = 1;
-                index.first_matches(&vectors, probe_row_count)[0]
-            }
-        };
-        let chunks = self.full_scan_chunks(&probe.input).unwrap_or_default();
-        while next_match != NO_ENTRY {
+        }
+    }
+
+    fn probe_rows(
+        &self,
+        table: &JoinHashTable,
+        key: &[Value],
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let mut next = table.keys.find(key).map_or(NO_ENTRY, |key_id| table.chain_heads[key_id]);
+        while next != NO_ENTRY {
             self.charge_rows(1)?;
-            // Release the borrow before emitting: the sink may build another table.
-            let guard = tables.borrow();
-            let row_index = next_match as usize;
-            let flow = match &guard[table_index].table {
-                ProbeTable::Rows(table) => {
-                    let row = Rc::clone(&table.rows[row_index]);
-                    next_match = table.next_in_chain[row_index];
-                    drop(guard);
-                    sink(RowRef::shared(&row))?
-                }
-                ProbeTable::Chunks(index, locations) => {
-                    let RowLocation { chunk, position } = locations[row_index];
-                    let row = &chunks[chunk as usize].rows[position as usize];
-                    next_match = index.next_in_chain[row_index];
-                    drop(guard);
-                    sink(RowRef::shared(row))?
-                }
-            };
-            if flow == RowFlow::Stop {
+            if sink(RowRef::shared(&table.rows[next as usize]))? == RowFlow::Stop {
+                return Ok(RowFlow::Stop);
+            }
+            next = table.next_in_chain[next as usize];
+        }
+        Ok(RowFlow::Continue)
+    }
+
+    fn probe_chunks(
+        &self,
+        table: &ChunkIndex,
+        chunks: &[Rc<Chunk>],
+        key: Vec<Value>,
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
+        let vectors: Vec<_> =
+            key.into_iter().map(|value| ColumnVector::from_values(vec![value])).collect();
+        let key_id = table.index.borrow_mut().key_ids(&vectors, /* len */ 1)[0];
+        if key_id == NO_ENTRY {
+            return Ok(RowFlow::Continue);
+        }
+        // The sink belongs to the operators above this probe, so it cannot run the probe again and
+        // borrow the index a second time.
+        for indexed_row in table.index.borrow().rows(&key_id) {
+            self.charge_rows(1)?;
+            let RowLocation { chunk, position } = table.locations[*indexed_row as usize];
+            let row = &chunks[chunk as usize].rows[position as usize];
+            if sink(RowRef::shared(row))? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
@@ -163,7 +184,7 @@ impl Executor<'_> {
         for (chunk_index, chunk) in (0..).zip(chunks) {
             self.charge_rows(chunk.rows.len())?;
             let batch = self.filter_batch(&probe.filters, Batch::from_chunk(chunk))?;
-            self.charge_memory(batch.len as u64 * (ROW_BYTES + keys.len() as u64 * VALUE_BYTES))?;
+            self.charge_vectors(batch.len, keys.len())?;
             for (vector, key) in keys.iter_mut().zip(&probe.keys) {
                 vector.append(&self.evaluate_vector(&key.build, &batch)?);
             }
@@ -172,17 +193,16 @@ impl Executor<'_> {
                 position: batch.inputs[0].row_index(pos) as u32,
             }));
         }
-        let index = JoinIndex::new(keys, locations.len(), KeyEncoding::Typed);
-        Ok(ProbeTable::Chunks(index, locations))
+        let index = RefCell::new(JoinIndex::new(keys, locations.len()));
+        Ok(ProbeTable::Chunks(ChunkIndex { index, locations }.into()))
     }
 
-    /// Builds the table on first use and returns its index.
-    fn ensure_probe_table(&self, probe: &Rc<SubqueryProbe>) -> SqlResult<usize> {
+    /// Builds the table on first use. The resource meter keeps it for the later ones.
+    fn ensure_probe_table(&self, probe: &Rc<SubqueryProbe>) -> SqlResult<ProbeTable> {
         let tables = &self.meter.probe_tables;
-        if let Some(pos) =
-            tables.borrow().iter().position(|cached| Rc::ptr_eq(&cached.probe, probe))
+        if let Some(cached) = tables.borrow().iter().find(|cached| Rc::ptr_eq(&cached.probe, probe))
         {
-            return Ok(pos);
+            return Ok(cached.table.clone());
         }
         let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
         // The memory in use that belongs to no probe table. Everything charged below belongs to
@@ -205,8 +225,7 @@ impl Executor<'_> {
         };
         // The table outlives this run of the subquery, so its memory is recorded separately.
         probe_bytes.set(budget.used().saturating_sub(other_bytes));
-        let mut tables = tables.borrow_mut();
-        tables.push(CachedTable { probe: Rc::clone(probe), table });
-        Ok(tables.len() - 1)
+        tables.borrow_mut().push(CachedTable { probe: Rc::clone(probe), table: table.clone() });
+        Ok(table)
     }
 }

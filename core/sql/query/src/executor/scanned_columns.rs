@@ -5,7 +5,11 @@
 //! the scans. For example, `SELECT sum(a) FROM t WHERE b > 0` needs the columns `a` and `b` of `t`.
 //! A column that the walk misses is read from the rows instead, which is slower but correct.
 
-use super::batch::{aggregate_columns, collect_columns, has_join, with_referenced_columns};
+use super::batch::{
+    aggregate_columns, collect_columns, is_faster_in_batches, with_referenced_columns,
+};
+use super::correlated_lookup::correlated_lookups;
+use super::prefetch::streamed_scan;
 use super::vectorized_join::SideColumns;
 use super::{PhysicalExpr, PhysicalPlan, SubPlan};
 use crate::storage::AccessPath;
@@ -33,10 +37,10 @@ pub fn visit_scanned_columns(
                 let required = with_referenced_columns(required.unwrap_or_default(), exprs);
                 visit_scanned_columns(input, Some(&required), visit);
             }
-            exprs.iter().for_each(|expr| visit_subquery_scans(expr, visit));
+            visit_condition_scans(plan, exprs, visit);
         }
         PhysicalPlan::Project(input, exprs) => {
-            let required = (required.is_some() || has_join(input))
+            let required = (required.is_some() || is_faster_in_batches(input))
                 .then(|| with_referenced_columns(&[], exprs));
             visit_scanned_columns(input, required.as_deref(), visit);
             exprs.iter().for_each(|expr| visit_subquery_scans(expr, visit));
@@ -53,7 +57,7 @@ pub fn visit_scanned_columns(
             }
             visit_scanned_columns(&join.left, join.is_vectorizable().then_some(&left), visit);
             visit_scanned_columns(&join.right, join.is_vectorizable().then_some(&right), visit);
-            join.residual.iter().for_each(|expr| visit_subquery_scans(expr, visit));
+            visit_condition_scans(plan, &join.residual, visit);
         }
         // A probe looks up the rows that match the outer row of a correlated subquery.
         PhysicalPlan::Probe(probe) => {
@@ -74,6 +78,22 @@ pub fn visit_scanned_columns(
             visit_scanned_columns(input, /* required */ None, visit);
         }
         _ => {}
+    }
+}
+
+/// Visits the scans in the `conditions` of `plan`, including those that it may prefetch.
+fn visit_condition_scans(
+    plan: &PhysicalPlan,
+    conditions: &[PhysicalExpr],
+    visit: &mut ScanVisitor<'_>,
+) {
+    for condition in conditions {
+        visit_subquery_scans(condition, visit);
+        if streamed_scan(plan).is_some() {
+            for lookup in correlated_lookups(condition) {
+                visit(lookup.table, &with_referenced_columns(&lookup.columns, lookup.filters));
+            }
+        }
     }
 }
 

@@ -8,7 +8,7 @@
 //! - **Merge.** If each shard has sent its own first k rows, the gateway's input consists of a few
 //!   sorted *runs*. Repeatedly taking the smallest of their first rows gives the result.
 
-use super::batch::has_join;
+use super::batch::is_faster_in_batches;
 use super::{Executor, PhysicalPlan, RowFlow, RowRef, RowSink};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -193,8 +193,9 @@ impl Executor<'_> {
             }
         }
         let mut top_k = TopK::new(keys, limit);
-        // Batches pay off if a cutoff can skip rows, or if a join runs faster on them.
-        let should_vectorize = (limit.is_some() || has_join(input)) && self.is_vectorizable(input);
+        // Batches pay off if a cutoff can skip rows, or if the input runs faster on them.
+        let should_vectorize =
+            (limit.is_some() || is_faster_in_batches(input)) && self.is_vectorizable(input);
         if !should_vectorize
             || !self.try_vectorized(&mut || self.top_k_batches(input, keys.first(), &mut top_k))
         {

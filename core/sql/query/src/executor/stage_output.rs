@@ -4,8 +4,11 @@
 //! kept as a hash set. NULL complicates that test: `3 IN (1, NULL)` is UNKNOWN and not false. Rows
 //! with a NULL are therefore kept apart, and compared one by one after a lookup has missed.
 
-use super::KeyInterner;
+use super::join_index::JoinIndex;
+use super::{ColumnVector, KeyInterner};
+use alloc::vec;
 use alloc::vec::Vec;
+use core::cell::RefCell;
 use shardlab_sql_value::{Row, Value};
 
 /// Rows in a single allocation, for partial aggregates that are read once.
@@ -39,6 +42,8 @@ pub struct StageOutput {
 struct RowSet {
     without_nulls: KeyInterner,
     with_nulls: Vec<Row>,
+    /// `without_nulls` in the form that tests a whole batch. It is built when it is first used.
+    index: RefCell<Option<JoinIndex>>,
 }
 
 impl RowSet {
@@ -86,6 +91,22 @@ impl StageOutput {
     #[must_use]
     pub fn has_hash_set(&self) -> bool {
         self.hash_set.is_some()
+    }
+
+    /// The positions of the values of `vector` that are among these rows. Returns `None` unless the
+    /// rows are hashed, have one column and no NULL, and so make IN false for all other values.
+    pub(super) fn find_members(&self, vector: ColumnVector<'_>) -> Option<Vec<u32>> {
+        let set = self.hash_set.as_ref().filter(|set| set.with_nulls.is_empty())?;
+        if self.rows.first()?.len() != 1 {
+            return None;
+        }
+        let mut index = set.index.borrow_mut();
+        let index = index.get_or_insert_with(|| {
+            let keys = ColumnVector::from_values(set.without_nulls.clone().into_values());
+            JoinIndex::new(vec![keys], set.without_nulls.len())
+        });
+        let len = vector.len();
+        Some(index.find(&[vector], len).probe_rows)
     }
 
     /// Evaluates `value IN (these rows)`.

@@ -21,6 +21,9 @@ impl Executor<'_> {
         conditions: &[PhysicalExpr],
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
+        if let Some(flow) = self.emit_prefetched(access, sink) {
+            return flow;
+        }
         let opened = self.store.and_then(|store| store.open_table(table, role, conditions));
         let Some(opened) = opened else {
             return Err(SqlError::new(
@@ -40,7 +43,7 @@ impl Executor<'_> {
         };
         match access {
             AccessPath::FullScan => opened.scan(&mut emit),
-            AccessPath::Index { index, ranges } => {
+            AccessPath::Index { index, ranges, .. } => {
                 self.scan_index_ranges(&*opened, *index, ranges, &mut emit)
             }
             AccessPath::BatchedIndexLookup { index, stage, key_positions } => {

@@ -12,13 +12,14 @@
 
 use super::batch::{Batch, collect_columns, has_correlated_subquery};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
-use super::{ColumnSlot, Executor, PhysicalExpr};
+use super::evaluate::LONG_STRING_BYTES;
+use super::{ColumnSlot, Executor, PhysicalExpr, SubPlan};
 use crate::plan::{ChainStep, Expr};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
-use shardlab_sql_value::{SqlResult, Type, Value};
+use shardlab_sql_value::{SimplePattern, SqlResult, Type, Value};
 
 // A predicate yields one of these bytes per row. They are ordered so that AND is the minimum, OR is
 // the maximum, and NOT is the difference from `TRUE`.
@@ -71,6 +72,14 @@ impl PrimitiveVector<'_> {
             self.data_type = PrimitiveType::Decimal(other_scale);
         }
         Some(())
+    }
+
+    /// The raw value that `value` would have in this vector; `None` if there is no exact one, or if
+    /// raw values cannot be compared.
+    pub(super) fn encode_constant(&self, value: &Value) -> Option<i64> {
+        let mut constant = PrimitiveVector::from_values(core::slice::from_ref(value))?;
+        constant.align_scale(self)?;
+        (constant.data_type == self.data_type && !value.is_null()).then(|| constant.values[0])
     }
 
     /// Adds, subtracts or multiplies; `None` if overflow is possible.
@@ -167,6 +176,14 @@ fn combine_truths(truths: &mut [u8], other: &[u8], is_and: bool) {
     }
 }
 
+fn not(truths: Vec<u8>) -> Vec<u8> {
+    truths.into_iter().map(|truth| TRUE - truth).collect()
+}
+
+fn not_if(negated: bool, truths: Vec<u8>) -> Vec<u8> {
+    if negated { not(truths) } else { truths }
+}
+
 /// What a fallback to the row-at-a-time evaluator has produced one result for.
 enum Visited {
     Rows,
@@ -233,18 +250,17 @@ impl Executor<'_> {
     ) -> SqlResult<Visited> {
         let mut columns = Vec::new();
         collect_columns(expr, &mut columns);
-        let vectors: Vec<ColumnVector<'_>> = columns.iter().map(|pos| batch.column(*pos)).collect();
         let mut row = vec![Value::Null; batch.width()];
-        match &vectors[..] {
+        match columns[..] {
             _ if has_correlated_subquery(expr) => {}
             [] => {
                 visit(&row)?;
                 return Ok(Visited::DictionaryEntries { codes: vec![0; batch.len] });
             }
-            [vector] => {
-                if let Some(dictionary) = vector.small_dictionary() {
+            [column] => {
+                if let Some(dictionary) = batch.column(column).small_dictionary() {
                     for value in dictionary.entries {
-                        row[columns[0]] = value.clone();
+                        row[column] = value.clone();
                         visit(&row)?;
                     }
                     return Ok(Visited::DictionaryEntries { codes: dictionary.codes.to_vec() });
@@ -252,12 +268,7 @@ impl Executor<'_> {
             }
             _ => {}
         }
-        for pos in 0..batch.len {
-            for (column, vector) in columns.iter().zip(&vectors) {
-                row[*column] = vector.value(pos);
-            }
-            visit(&row)?;
-        }
+        batch.for_each_row(&columns, &mut |_, row| visit(row))?;
         Ok(Visited::Rows)
     }
 
@@ -270,7 +281,7 @@ impl Executor<'_> {
         let (first, rest, max_allowed_abs) = match expr {
             Expr::Column(ColumnSlot::Local(pos)) => return batch.primitives(*pos),
             // Any other column belongs to an enclosing query and is constant within the batch.
-            Expr::Literal(_) | Expr::Column(_) => {
+            Expr::Literal(_) | Expr::Column(_) | Expr::ScalarSubquery(SubPlan::Materialized(_)) => {
                 let value = self.evaluate(expr, &[]).ok().filter(|value| !value.is_null())?;
                 return PrimitiveVector::from_values(&[value]);
             }
@@ -305,13 +316,61 @@ impl Executor<'_> {
         self.evaluate_primitive(left, batch)?.compare(op, right, batch.len)
     }
 
+    /// The truth of `operand IN (the output of stage)`, if `operand` is primitive.
+    fn in_stage_output(
+        &self,
+        operand: &PhysicalExpr,
+        stage: usize,
+        batch: &Batch<'_>,
+    ) -> Option<Vec<u8>> {
+        let operand = self.evaluate_primitive(operand, batch)?;
+        if operand.values.len() != batch.len {
+            return None;
+        }
+        let mut truths = vec![FALSE; batch.len];
+        for (truth, _) in truths.iter_mut().zip(&*operand.nulls).filter(|(_, is_null)| **is_null) {
+            *truth = UNKNOWN;
+        }
+        for pos in self.stage_output(stage).ok()?.find_members(ColumnVector::Primitive(operand))? {
+            truths[pos as usize] = TRUE;
+        }
+        Some(truths)
+    }
+
+    /// The truth of a case-sensitive `text LIKE pattern`, for a column of short strings and a
+    /// constant pattern, which is then analyzed only once.
+    fn like_constant(
+        &self,
+        text: &PhysicalExpr,
+        pattern: &PhysicalExpr,
+        batch: &Batch<'_>,
+    ) -> Option<Vec<u8>> {
+        let (Expr::Column(ColumnSlot::Local(column)), Expr::Literal(Value::Text(pattern))) =
+            (text, pattern)
+        else {
+            return None;
+        };
+        let pattern = SimplePattern::new(pattern, self.default_like_escape())?;
+        let vector = batch.column(*column);
+        if vector.small_dictionary().is_some() {
+            return None;
+        }
+        let truth = |pos| match &*vector.borrow_value(pos) {
+            Value::Null => Some(UNKNOWN),
+            Value::Text(text) if text.len() < LONG_STRING_BYTES => {
+                Some(encode_truth(Some(pattern.matches(text))))
+            }
+            _ => None,
+        };
+        (0..batch.len).map(truth).collect()
+    }
+
     /// The truth of `expr` for each row of the batch.
     pub(super) fn evaluate_predicate_batch(
         &self,
         expr: &PhysicalExpr,
         batch: &Batch<'_>,
     ) -> SqlResult<Vec<u8>> {
-        let not = |truths: Vec<u8>| truths.into_iter().map(|truth| TRUE - truth).collect();
         let vectorized = match expr {
             // This evaluates every term for every row, so it excludes correlated subqueries, which
             // must run only for the rows that earlier terms leave undecided.
@@ -338,9 +397,18 @@ impl Executor<'_> {
                 let high = self.compare_primitive(value, Comparison::LessEqual, upper, batch);
                 low.zip(high).map(|(mut low, high)| {
                     combine_truths(&mut low, &high, /* is_and */ true);
-                    if *negated { not(low) } else { low }
+                    not_if(*negated, low)
                 })
             }
+            Expr::InSubquery { operand, query: SubPlan::Materialized(stage), negated } => {
+                self.in_stage_output(operand, *stage, batch).map(|truths| not_if(*negated, truths))
+            }
+            Expr::Like(operands, options) if !options.case_insensitive => match &**operands {
+                (text, pattern, None) => self
+                    .like_constant(text, pattern, batch)
+                    .map(|truths| not_if(options.negated, truths)),
+                _ => None,
+            },
             _ => None,
         };
         if let Some(truths) = vectorized {

@@ -8,81 +8,17 @@
 //! into the build chunk. For example, with the build keys `[7, 9, 7]`, the probe keys `[9, 5, 7]`
 //! give the left rows `[0, 2, 2]` and the right rows `[1, 0, 2]`.
 
-use super::batch::{
-    Batch, ChunkSelection, collect_columns, has_correlated_subquery, positions_except,
-};
-use super::batch_interner::{BatchInterner, KeyEncoding, OnMissing};
-use super::column_vector::{ColumnVector, gather};
-use super::join::NO_ENTRY;
+use super::batch::{Batch, BatchSink, ChunkSelection, collect_columns, has_correlated_subquery};
+use super::column_vector::ColumnVector;
+use super::join_index::{JoinIndex, Matches};
 use super::{Executor, HashJoin, JoinKey, JoinType, PhysicalPlan};
 use crate::storage::Chunk;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql_value::memory::{ROW_BYTES, VALUE_BYTES};
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, Value};
 
 /// Bounds the memory of an output batch, since one probe row may have any number of matches.
 const MAX_OUTPUT_BATCH: usize = 4096;
-
-/// Maps a join key to the build rows that have it.
-#[derive(Clone, Debug)]
-pub(super) struct JoinIndex {
-    /// The key columns, kept in case the index must be rebuilt.
-    keys: Vec<ColumnVector<'static>>,
-    /// Assigns consecutive IDs to distinct keys.
-    interner: BatchInterner,
-    /// First row per key ID. `next_in_chain` chains rows with equal keys, up to `NO_ENTRY`.
-    chain_heads: Vec<u32>,
-    pub(super) next_in_chain: Vec<u32>,
-    /// Whether all keys are distinct and non-NULL, in which case a key's ID is its row index.
-    is_unique: bool,
-}
-
-impl JoinIndex {
-    /// Indexes `len` rows, whose keys are given column by column.
-    pub(super) fn new(keys: Vec<ColumnVector<'static>>, len: usize, encoding: KeyEncoding) -> Self {
-        let mut interner = BatchInterner::new(&keys, encoding);
-        let ids = interner.key_ids(&keys, len, OnMissing::Insert);
-        let (mut chain_heads, mut next_in_chain) =
-            (vec![NO_ENTRY; interner.len()], vec![NO_ENTRY; len]);
-        let mut is_unique = chain_heads.len() == len;
-        let may_have_nulls = !keys
-            .iter()
-            .all(|key| matches!(key, ColumnVector::Primitive(vector) if vector.nulls.is_empty()));
-        // Each row is put at the head of its chain, so going backwards leaves them in input order.
-        for pos in (0..len).rev() {
-            // NULL keys never match.
-            if may_have_nulls && keys.iter().any(|vector| vector.is_null(pos)) {
-                is_unique = false;
-            } else {
-                next_in_chain[pos] =
-                    core::mem::replace(&mut chain_heads[ids[pos] as usize], pos as u32);
-            }
-        }
-        Self { keys, interner, chain_heads, next_in_chain, is_unique }
-    }
-
-    /// The first matching build row for each probe row, or `NO_ENTRY`.
-    pub(super) fn first_matches(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Vec<u32> {
-        if !self.interner.accepts(vectors) {
-            // The probe keys have other types than the build keys, so rebuild the index untyped.
-            let keys = core::mem::take(&mut self.keys);
-            *self = Self::new(keys, self.row_count(), KeyEncoding::Untyped);
-        }
-        let mut ids = self.interner.key_ids(vectors, len, OnMissing::Skip);
-        // Turn key IDs into rows. `NO_ENTRY` is out of bounds, and so stays what it is.
-        if !self.is_unique {
-            for id in &mut ids {
-                *id = self.chain_heads.get(*id as usize).copied().unwrap_or(NO_ENTRY);
-            }
-        }
-        ids
-    }
-
-    fn row_count(&self) -> usize {
-        self.next_in_chain.len()
-    }
-}
 
 /// Column positions within each input of a join.
 pub(super) struct SideColumns {
@@ -136,8 +72,7 @@ impl Executor<'_> {
         let mut collected = vec![ColumnVector::default(); columns.len() + keys.len()];
         let mut row_count = 0;
         self.for_each_batch(source, &required, &mut |batch| {
-            let values_per_row = collected.len() as u64;
-            self.charge_memory(batch.len as u64 * (ROW_BYTES + values_per_row * VALUE_BYTES))?;
+            self.charge_vectors(batch.len, collected.len())?;
             row_count += batch.len;
             let mut vectors: Vec<_> = columns.iter().map(|pos| batch.column(*pos)).collect();
             vectors.extend(self.evaluate_vectors(&mut keys.iter().map(|key| &key.build), batch)?);
@@ -147,16 +82,17 @@ impl Executor<'_> {
             Ok(())
         })?;
         let key_columns = collected.split_off(columns.len());
-        let index = JoinIndex::new(key_columns, row_count, KeyEncoding::Typed);
+        let index = JoinIndex::new(key_columns, row_count);
         Ok(BuildSide { columns: collected, index })
     }
 
-    /// Emits the join's output as non-empty batches that have at least the `required` columns.
+    /// Emits the rows with equal keys as non-empty batches that have at least the `required`
+    /// columns. The caller must still apply the residual conditions.
     pub(super) fn join_batches(
         &self,
         join: &HashJoin,
         required: &[usize],
-        visit: &mut dyn FnMut(&Batch<'_>) -> SqlResult<()>,
+        visit: &mut BatchSink<'_>,
     ) -> SqlResult<()> {
         let SideColumns { left: mut left_columns, right: right_columns } =
             join.required_columns_by_side(required);
@@ -191,8 +127,7 @@ impl Executor<'_> {
                 };
                 let Batch { mut inputs, len } = left;
                 inputs.push(build_side);
-                let joined = self.filter_batch(&join.residual, Batch { inputs, len })?;
-                if joined.len == 0 { Ok(()) } else { visit(&joined) }
+                if len == 0 { Ok(()) } else { visit(&Batch { inputs, len }) }
             };
             self.probe_batch(join, &mut index, batch, &mut emit)
         })
@@ -209,43 +144,38 @@ impl Executor<'_> {
     ) -> SqlResult<()> {
         let is_outer = join.join_type == JoinType::Left;
         let keys = self.evaluate_vectors(&mut join.keys.iter().map(|key| &key.probe), batch)?;
-        let first_matches = index.first_matches(&keys, batch.len);
-        let matched_rows = positions_except(&first_matches, NO_ENTRY);
-        self.charge_rows(matched_rows.len())?;
+        let Matches { probe_rows, key_ids } = index.find(&keys, batch.len);
+        self.charge_rows(probe_rows.len())?;
 
-        // With unique build keys, a probe row has at most one match and no chain to follow.
-        if index.is_unique && matched_rows.len() == batch.len {
-            return emit(batch.clone(), first_matches);
+        // With unique build keys, the ID of a probe row's key is its only matching row.
+        if index.is_unique() && probe_rows.len() == batch.len {
+            return emit(batch.clone(), key_ids);
         }
-        if index.is_unique && !is_outer {
-            let right_rows = gather(&first_matches, Some(&matched_rows)).into_owned();
-            return emit(batch.select(&matched_rows), right_rows);
+        if index.is_unique() && !is_outer {
+            return emit(batch.select(&probe_rows), key_ids);
         }
 
-        // Otherwise follow each chain. `join_batches` has appended an all-NULL row to the build
-        // side of an outer join, which pairs with the rows that have no match.
-        let null_row = index.row_count() as u32;
-        let emitted_rows = if is_outer { (0..batch.len as u32).collect() } else { matched_rows };
+        // `join_batches` has appended an all-NULL row to the build side of an outer join, which
+        // pairs with the rows that have no match.
+        let null_row = [index.row_count() as u32];
+        let emitted_rows =
+            if is_outer { (0..batch.len as u32).collect() } else { probe_rows.clone() };
+        let mut matches = probe_rows.iter().zip(&key_ids).peekable();
         let (mut left_rows, mut right_rows) = (Vec::new(), Vec::new());
         for row in emitted_rows {
-            let mut build_row = match first_matches[row as usize] {
-                NO_ENTRY => null_row,
-                first_match => first_match,
+            let build_rows = match matches.next_if(|(matched_row, _)| **matched_row == row) {
+                Some((_, key_id)) => index.rows(key_id),
+                None => &null_row,
             };
-            loop {
+            // The first match was charged above.
+            self.charge_rows(build_rows.len().saturating_sub(1))?;
+            for build_row in build_rows {
                 left_rows.push(row);
-                right_rows.push(build_row);
+                right_rows.push(*build_row);
                 if left_rows.len() == MAX_OUTPUT_BATCH {
                     emit(batch.select(&left_rows), core::mem::take(&mut right_rows))?;
                     left_rows.clear();
                 }
-                // The all-NULL row lies beyond `next_in_chain`, and has no successor.
-                build_row =
-                    index.next_in_chain.get(build_row as usize).copied().unwrap_or(NO_ENTRY);
-                if build_row == NO_ENTRY {
-                    break;
-                }
-                self.charge_rows(1)?;
             }
         }
         emit(batch.select(&left_rows), right_rows)

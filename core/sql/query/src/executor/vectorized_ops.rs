@@ -12,7 +12,9 @@
 
 use super::accumulator::{Accumulator, add_float};
 use super::aggregate::GroupStates;
-use super::batch::{Batch, aggregate_columns, columns_for_whole_rows, has_correlated_subquery};
+use super::batch::{
+    Batch, aggregate_columns, collect_columns, columns_for_whole_rows, has_correlated_subquery,
+};
 use super::batch_interner::{BatchInterner, KeyEncoding, OnMissing};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
 use super::sort::TopK;
@@ -176,19 +178,13 @@ impl Executor<'_> {
         let states = &mut groups.states[call_index..];
         // These calls need more than the argument's non-NULL values, so they go row by row.
         if call.distinct || call.function == Aggregate::First || call.function.is_buffered() {
-            let mut scratch = Vec::new();
-            for (pos, state_offset) in state_offsets.iter().enumerate() {
-                let row = batch.row(pos, &mut scratch).values;
-                let state_offset = *state_offset as usize;
-                self.accumulate(
-                    call,
-                    row,
-                    state_offset,
-                    &mut states[state_offset],
-                    &mut groups.distinct_values[call_index],
-                )?;
-            }
-            return Ok(());
+            let mut columns = Vec::new();
+            call.exprs().for_each(|expr| collect_columns(expr, &mut columns));
+            let distinct_values = &mut groups.distinct_values[call_index];
+            return batch.for_each_row(&columns, &mut |pos, row| {
+                let state_offset = state_offsets[pos] as usize;
+                self.accumulate(call, row, state_offset, &mut states[state_offset], distinct_values)
+            });
         }
 
         // The rows to skip, in the format of a null mask: it is empty if there are none.
@@ -208,9 +204,7 @@ impl Executor<'_> {
         };
         let vector = self.evaluate_vector(argument, batch)?;
         // Rows with a NULL argument are skipped too.
-        let is_free_of_nulls =
-            matches!(&vector, ColumnVector::Primitive(primitives) if primitives.nulls.is_empty());
-        if !is_free_of_nulls {
+        if vector.may_have_nulls() {
             skipped =
                 (0..batch.len).map(|row| is_null(&skipped, row) || vector.is_null(row)).collect();
         }
@@ -257,6 +251,13 @@ impl Executor<'_> {
                 ) if *sum_scale == scale && mantissa.checked_add(raw).is_some() => {
                     *count += 1;
                     *mantissa += raw;
+                }
+                // With many small groups, a large share of the values are the first of their sum.
+                (state @ Accumulator::Sum { count: 0, .. }, PrimitiveType::Decimal(scale))
+                    if !self.dialect.is_sqlite() =>
+                {
+                    let total = Decimal::Short { mantissa: raw, scale };
+                    *state = Accumulator::DecimalSum { count: 1, total };
                 }
                 (Accumulator::Sum { count, float_sum, .. }, PrimitiveType::Real) => {
                     *count += 1;

@@ -11,6 +11,9 @@ pub enum AccessPath {
     Index {
         index: usize,
         ranges: Vec<IndexRange>,
+        /// The positions of the index's columns, if the scan is in a correlated subquery and the
+        /// executor may answer it from column vectors instead (see `executor::prefetch`).
+        prefetch_key: Option<Vec<usize>>,
     },
     /// Probes an index with the keys produced by a stage: a part of the distributed plan that ran
     /// earlier and whose rows were materialized.

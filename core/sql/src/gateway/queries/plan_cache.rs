@@ -164,7 +164,7 @@ struct ParameterSlots<'p> {
 /// if the plan has any other form, or would be wrong for another value.
 fn parameter_slots<'p>(plan: &'p mut PhysicalPlan, table: &Table) -> Option<ParameterSlots<'p>> {
     let PhysicalPlan::Filter(input, exprs) = plan else { return None };
-    let PhysicalPlan::Scan(scanned, AccessPath::Index { index: index_position, ranges }, _) =
+    let PhysicalPlan::Scan(scanned, AccessPath::Index { index: index_position, ranges, .. }, _) =
         &mut **input
     else {
         return None;

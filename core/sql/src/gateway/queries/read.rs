@@ -277,6 +277,7 @@ impl QueryExecution {
                 store: None,
                 stage_outputs: &self.stage_outputs,
                 outer: None,
+                prefetched: None,
                 meter: &meter,
             };
             let before = meter.rows_processed();

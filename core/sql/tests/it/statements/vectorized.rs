@@ -286,3 +286,118 @@ fn vectorized_top_n_matches_row_execution() {
         }
     }
 }
+
+/// Runs each statement with and without vectorization, and compares the results and the work.
+fn assert_same_results_and_work(setup: &str, statements: &[String]) {
+    let settings = Settings { shards: 1, ..Settings::default() };
+    let mut clusters = [Cluster::new(settings), Cluster::new(settings)];
+    clusters[1].disable_vectorization();
+    clusters.iter_mut().for_each(|cluster| drop(cluster.run(setup).expect("setup should succeed")));
+    for text in statements {
+        let [vectorized, row_mode] = clusters.each_mut().map(|cluster| {
+            super::try_query_rows(cluster, text).unwrap_or_else(|error| panic!("{text}: {error}"))
+        });
+        assert_eq!(vectorized, row_mode, "{text}");
+        assert_eq!(clusters[0].rows_processed, clusters[1].rows_processed, "{text}");
+    }
+}
+
+/// Both tables span two chunks. The index orders the items of a parent differently from the table,
+/// and `loose_id` has no index.
+const PARENTS_AND_ITEMS: &str = "
+    CREATE TABLE parents (id INTEGER PRIMARY KEY, other INTEGER, exact NUMERIC(8, 1), name TEXT);
+    CREATE TABLE items (id INTEGER PRIMARY KEY, parent_id INTEGER, line INTEGER, loose_id INTEGER,
+        price NUMERIC(8, 2), name TEXT);
+    CREATE INDEX ON items (parent_id, line);
+    CREATE TABLE kinds (id INTEGER PRIMARY KEY, weight INTEGER);
+    INSERT INTO kinds SELECT i, i % 4 FROM generate_series(1, 20) i;
+    INSERT INTO parents SELECT i, nullif(i % 1700, 3), i * 0.5, 'n' || i % 2500
+        FROM generate_series(1, 4500) i;
+    INSERT INTO items SELECT i, nullif(i * 7 % 1900, 5), nullif(i * 13 % 11, 0),
+        nullif(i * 3 % 2100, 6), i % 97 * 0.25, nullif('n' || i % 3000, 'n9')
+        FROM generate_series(1, 6000) i";
+
+#[test]
+fn prefetched_subqueries_match_row_execution() {
+    let mut statements = Vec::new();
+    for key in [
+        "parent_id = p.other",
+        "parent_id = p.exact",
+        "parent_id = p.id AND line = p.other",
+        "loose_id = p.other AND price > 3",
+        "loose_id = p.id AND i.name = p.name",
+    ] {
+        let items = format!("FROM items i WHERE {key}");
+        for condition in [
+            format!("EXISTS (SELECT * {items} AND price > 12) AND p.id % 2 = 0"),
+            format!(
+                "(p.id % 3 = 0 OR NOT EXISTS (SELECT 1 {items})) AND EXISTS (SELECT 1 {items})"
+            ),
+            format!("p.id % 20 + weight < (SELECT avg(price) {items})"),
+            format!("p.id % 2 = (SELECT i.id % 2 {items} LIMIT 1)"),
+            format!("weight NOT IN (SELECT line {items})"),
+            format!(
+                "EXISTS (SELECT 1 {items} AND EXISTS (SELECT 1 FROM parents WHERE other = i.id))"
+            ),
+        ] {
+            let join =
+                if condition.contains("weight") { "JOIN kinds k ON k.id = p.id % 30" } else { "" };
+            statements
+                .push(format!("SELECT * FROM parents p {join} WHERE p.id % 5 < 3 AND {condition}"));
+        }
+    }
+    statements.extend(
+        [
+            "DELETE FROM parents p WHERE NOT EXISTS (SELECT 1 FROM items WHERE parent_id = p.other)",
+            "BEGIN; DELETE FROM items WHERE line = 4",
+            "SELECT count(*) FROM parents p WHERE 3 = (SELECT count(*) FROM items WHERE parent_id = p.id)",
+        ]
+        .map(String::from),
+    );
+    assert_same_results_and_work(PARENTS_AND_ITEMS, &statements);
+}
+
+#[test]
+fn prefetching_needs_no_memory_for_unwanted_rows() {
+    let mut cluster = Cluster::new(Settings { shards: 1, ..Settings::default() });
+    cluster.run(PARENTS_AND_ITEMS).expect("setup should succeed");
+    // A hash table of all 6,000 items would not fit.
+    cluster.set_memory_limit(100_000);
+    let query = "SELECT count(*) FROM parents p
+        WHERE p.id % 500 < 3 AND EXISTS (SELECT * FROM items WHERE loose_id = p.id)";
+    // Of these parents, 501, 1002, 1500 and 2001 are multiples of 3 below 2,100.
+    assert_eq!(super::query_rows(&mut cluster, query), ["4"]);
+}
+
+#[test]
+fn specialized_filters_match_row_execution() {
+    let conditions = [
+        "price >= 1.5 AND price < 3 AND price <> 2",
+        "price > 2.125 AND price <= 7",
+        "3 < line AND line BETWEEN 2 AND 6 AND line < 5.5",
+        "line > 7 AND line < 3",
+        "line > 9223372036854775807",
+        "line <= 9223372036854775807 AND line >= -9223372036854775807",
+        "line IN (SELECT weight FROM kinds)",
+        "line NOT IN (SELECT weight FROM kinds)",
+        "line NOT IN (SELECT nullif(weight, 2) FROM kinds)",
+        "line NOT IN (SELECT weight FROM kinds WHERE weight > 9)",
+        "price IN (SELECT exact FROM parents WHERE id % 7 = 0)",
+        "price > (SELECT max(weight) FROM kinds)",
+        "name LIKE 'n%1%0'",
+        "name NOT LIKE '%2%3%'",
+    ];
+    let queries = conditions.map(|condition| format!("SELECT id FROM items WHERE {condition}"));
+    assert_same_results_and_work(PARENTS_AND_ITEMS, &queries);
+}
+
+#[test]
+fn keys_with_many_prefixes_match_row_execution() {
+    let queries = [
+        "SELECT parent_id, line, count(*), sum(price) FROM items GROUP BY parent_id, line",
+        "SELECT loose_id, parent_id % 2, count(DISTINCT line) FROM items GROUP BY 1, 2",
+        "SELECT a.id, b.id FROM items a LEFT JOIN items b
+            ON a.parent_id = b.loose_id AND a.line = b.line",
+    ];
+    assert_same_results_and_work(PARENTS_AND_ITEMS, &queries.map(String::from));
+}
