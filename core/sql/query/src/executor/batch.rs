@@ -15,7 +15,7 @@
 
 use super::column_vector::{ColumnVector, PrimitiveVector, gather};
 use super::prefetch::has_lookup;
-use super::range_filter::{RangeSelection, select_range};
+use super::range_filter::RangeSelection;
 use super::vectorized_expr::TRUE;
 use super::{
     ColumnSlot, Executor, HashAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, SubPlan,
@@ -169,6 +169,18 @@ impl<'b> Batch<'b> {
         }
     }
 
+    /// Whether `expr` reads only one column, whose dictionary has fewer entries than the batch has
+    /// rows. It is then cheapest to evaluate `expr` once for each entry.
+    pub(super) fn reads_small_dictionary(&self, expr: &PhysicalExpr) -> bool {
+        let mut columns = Vec::new();
+        collect_columns(expr, &mut columns);
+        let [column] = columns[..] else { return false };
+        self.locate_column(column).is_some_and(|InputColumn { input, position }| {
+            let vector = input.chunk.column(position);
+            matches!(vector, Some(ColumnVector::Dictionary(_, entries)) if entries.len() < self.len)
+        })
+    }
+
     /// The rows at the batch positions in `selection`, which may repeat.
     pub(super) fn select(&self, selection: &[u32]) -> Self {
         let inputs = self.inputs.iter().map(|input| {
@@ -263,6 +275,7 @@ impl Executor<'_> {
             meter.memory.restore(used_memory);
             meter.probe_table_bytes.set(probe_table_bytes);
             meter.probe_tables.borrow_mut().truncate(probe_table_count);
+            meter.invariant_joins.take();
             meter.force_row_mode.set(true);
         }
         succeeded
@@ -317,6 +330,9 @@ impl Executor<'_> {
                     visit(&Batch { inputs: vec![projected], len: batch.len })
                 })
             }
+            PhysicalPlan::Join(_) if self.is_invariant(plan) => {
+                self.emit_invariant_join(plan, required, visit)
+            }
             PhysicalPlan::Join(join) => {
                 let mut source = |sink: &mut BatchSink<'_>| self.join_batches(join, required, sink);
                 self.filter_batches(plan, &join.residual, &mut source, visit)
@@ -354,7 +370,7 @@ impl Executor<'_> {
         while let Some(condition) = conditions.first()
             && batch.len > 0
         {
-            let (selection, applied_count) = match select_range(conditions, &batch) {
+            let (selection, applied_count) = match self.select_range(conditions, &batch) {
                 Some(RangeSelection { selection, condition_count }) => (selection, condition_count),
                 None => {
                     let truths = self.evaluate_predicate_batch(condition, &batch)?;

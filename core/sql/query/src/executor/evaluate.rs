@@ -436,16 +436,20 @@ impl Executor<'_> {
                 for arg in args {
                     values.push(self.evaluate(arg, row)?);
                 }
-                self.charge_array_arguments(function, &values)?;
-                self.require_working_memory(&values)?;
-                self.charge_value(match function {
-                    Function::Builtin(builtin) => {
-                        builtin.call_in(&self.meter.call_context, &values)?
-                    }
-                    _ => super::function::call(function, &values, self.dialect)?,
-                })
+                self.apply_function(function, &values)
             }
         }
+    }
+
+    /// Calls `function` with its evaluated arguments, and charges what that takes.
+    #[inline]
+    pub(super) fn apply_function(&self, function: Function, args: &[Value]) -> SqlResult<Value> {
+        self.charge_array_arguments(function, args)?;
+        self.require_working_memory(args)?;
+        self.charge_value(match function {
+            Function::Builtin(builtin) => builtin.call_in(&self.meter.call_context, args)?,
+            _ => super::function::call(function, args, self.dialect)?,
+        })
     }
 
     /// A column of an enclosing query's current row. Depth 0 is the nearest query.

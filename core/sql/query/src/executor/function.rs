@@ -62,7 +62,10 @@ pub(crate) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
         Function::Upper => {
             Value::Text(text_arg(0).chars().map(to_upper).collect::<String>().into())
         }
-        Function::Substr => substr(&text_arg(0), args, dialect)?,
+        Function::Substr => match first {
+            Value::Text(text) => substr(text, args, dialect)?,
+            _ => substr(&text_arg(0), args, dialect)?,
+        },
         Function::Trim | Function::TrimLeft | Function::TrimRight => {
             let chars = if second.is_some() { text_arg(1) } else { " ".into() };
             Value::text(trim(function, &text_arg(0), &chars))
@@ -258,5 +261,11 @@ fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
     let selected = end.max(first_position) - first_position;
     let count = usize::try_from(selected).unwrap_or(usize::MAX);
     let skip = usize::try_from(first_position - 1).unwrap_or(usize::MAX);
-    Ok(Value::Text(text.chars().skip(skip).take(count).collect::<String>().into()))
+    let rest = &text[byte_offset(text, skip)..];
+    Ok(Value::text(&rest[..byte_offset(rest, count)]))
+}
+
+/// The length in bytes of the first `chars` characters of `text`, or of all if it has fewer.
+fn byte_offset(text: &str, chars: usize) -> usize {
+    text.char_indices().nth(chars).map_or(text.len(), |(offset, _)| offset)
 }

@@ -166,6 +166,12 @@ impl Executor<'_> {
         self.meter.memory.used().saturating_sub(self.meter.probe_table_bytes.get())
     }
 
+    /// Makes the buffers that were charged since `buffer_bytes` returned `earlier` outlive the
+    /// current run of a correlated subquery.
+    pub(super) fn keep_buffers_since(&self, earlier: u64) {
+        self.meter.probe_table_bytes.set(self.meter.memory.used().saturating_sub(earlier));
+    }
+
     /// Releases the buffers that were charged since `buffer_bytes` returned `earlier`.
     pub(super) fn restore_buffer_bytes(&self, earlier: u64) {
         self.meter.memory.restore(earlier + self.meter.probe_table_bytes.get());

@@ -28,6 +28,7 @@ mod evaluate;
 mod frame;
 mod function;
 mod function_scan;
+mod invariant_join;
 mod join;
 mod join_index;
 mod key_interner;
@@ -38,6 +39,7 @@ mod probe;
 mod random;
 mod range_filter;
 mod regression;
+mod saved_batch;
 mod scanned_columns;
 mod scans;
 mod sequence_calls;
@@ -49,6 +51,7 @@ mod table_scan;
 mod variance;
 mod vectorized_expr;
 mod vectorized_join;
+mod vectorized_match;
 mod vectorized_ops;
 mod window;
 
@@ -224,10 +227,12 @@ pub struct ResourceMeter {
     /// What the statement held before this meter was made, and what operators have charged since.
     memory: MemoryBudget,
     long_values: RefCell<memory::LongValues>,
-    /// The part of `memory` that `probe_tables` take.
+    /// The part of `memory` that `probe_tables` and `invariant_joins` take.
     probe_table_bytes: Cell<u64>,
     /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
     probe_tables: RefCell<probe::ProbeTables>,
+    /// The outputs of joins that all runs of a correlated subquery share.
+    invariant_joins: RefCell<Vec<Rc<invariant_join::InvariantJoin>>>,
     /// The progress of an expression that calls sequence functions.
     sequence_calls: RefCell<sequence_calls::Replay>,
     /// Set once vectorized execution has failed.
@@ -278,6 +283,7 @@ impl ResourceMeter {
             long_values: RefCell::default(),
             probe_table_bytes: Cell::new(0),
             probe_tables: RefCell::default(),
+            invariant_joins: RefCell::default(),
             call_context: Default::default(),
             sequence_calls: RefCell::default(),
             force_row_mode: Cell::new(false),

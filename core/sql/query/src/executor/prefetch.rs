@@ -13,10 +13,11 @@
 //! Invariant: a prefetched scan emits the same rows in the same order as the planned scan, and
 //! counts the same work. Simulated costs thus follow the plan, whichever way it was executed.
 
-use super::batch::{Batch, BatchSink, ChunkSelection, with_referenced_columns};
+use super::batch::{Batch, BatchSink, with_referenced_columns};
 use super::column_vector::ColumnVector;
 use super::correlated_lookup::{CorrelatedLookup, correlated_lookups};
 use super::join_index::{JoinIndex, RowsByKey};
+use super::saved_batch::SavedBatch;
 use super::{Executor, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink};
 use crate::storage::{AccessPath, Chunk};
 use alloc::rc::Rc;
@@ -28,8 +29,6 @@ use shardlab_sql_value::{SqlResult, Value};
 
 /// One index lookup takes at least as long as testing the keys of this many rows.
 const SCANNED_ROWS_PER_LOOKUP: u64 = 256;
-/// The memory of an entry in a selection vector, or of a reference to a column vector.
-const REFERENCE_BYTES: u64 = 8;
 
 /// The rows that were prefetched for the subqueries of one condition.
 #[derive(Debug)]
@@ -52,50 +51,6 @@ struct PrefetchedScan<'p> {
     row: RefCell<Vec<Value>>,
     /// The work of building the table of a hash probe, which the first lookup pays for.
     uncharged_rows: Cell<usize>,
-}
-
-/// A batch that outlives the call that has emitted it. The clones of its chunks share their data.
-struct SavedBatch {
-    inputs: Vec<SavedInput>,
-    len: usize,
-}
-
-/// The owned form of a [`ChunkSelection`].
-struct SavedInput {
-    chunk: Chunk,
-    selection: Option<Vec<u32>>,
-    width: usize,
-}
-
-impl SavedBatch {
-    fn new(batch: Batch<'_>) -> Self {
-        let inputs = batch.inputs.into_iter().map(|input| SavedInput {
-            chunk: input.chunk.clone(),
-            selection: input.selection,
-            width: input.width,
-        });
-        Self { inputs: inputs.collect(), len: batch.len }
-    }
-
-    fn to_batch(&self) -> Batch<'_> {
-        let inputs = self.inputs.iter().map(|input| ChunkSelection {
-            chunk: &input.chunk,
-            selection: input.selection.clone(),
-            width: input.width,
-        });
-        Batch { inputs: inputs.collect(), len: self.len }
-    }
-}
-
-/// The table scan whose rows stream through the filters and joins of `plan`. Only the batches of
-/// such a plan are cheap to hold back, since they refer to data that is in memory anyway.
-pub(super) fn streamed_scan(plan: &PhysicalPlan) -> Option<&PhysicalPlan> {
-    match plan {
-        PhysicalPlan::Filter(input, _) => streamed_scan(input),
-        PhysicalPlan::Join(join) if join.is_vectorizable() => streamed_scan(&join.left),
-        PhysicalPlan::Scan(_, AccessPath::FullScan, _) => Some(plan),
-        _ => None,
-    }
 }
 
 pub(super) fn has_lookup(condition: &PhysicalExpr) -> bool {
@@ -132,13 +87,12 @@ impl Executor<'_> {
             return source(visit);
         }
         // Within a correlated subquery, the inner table would be scanned again for each run.
-        let can_prefetch = self.outer.is_none()
-            && streamed_scan(plan).and_then(|scan| self.full_scan_chunks(scan)).is_some();
+        let can_prefetch = self.outer.is_none() && self.can_save_batches(plan);
         let first_lookup =
             conditions.iter().position(|condition| can_prefetch && has_lookup(condition));
         let (immediate, deferred) = conditions.split_at(first_lookup.unwrap_or(conditions.len()));
 
-        let (mut saved, mut saved_bytes) = (Vec::new(), 0);
+        let mut saved = Vec::new();
         source(&mut |batch| {
             let batch = self.filter_batch(immediate, batch.clone())?;
             if batch.len == 0 {
@@ -147,10 +101,10 @@ impl Executor<'_> {
             if deferred.is_empty() {
                 return visit(&batch);
             }
-            let bytes = (batch.len * batch.inputs.len() + batch.width()) as u64 * REFERENCE_BYTES;
-            saved_bytes += bytes;
-            saved.push(SavedBatch::new(batch));
-            self.charge_memory(bytes)
+            let batch = SavedBatch::new(batch);
+            self.charge_memory(batch.bytes())?;
+            saved.push(batch);
+            Ok(())
         })?;
 
         let mut batches: Vec<Batch<'_>> = saved.iter().map(SavedBatch::to_batch).collect();
@@ -159,7 +113,7 @@ impl Executor<'_> {
             batches.retain(|batch| batch.len > 0);
         }
         batches.iter().try_for_each(visit)?;
-        self.meter.memory.release(saved_bytes);
+        self.meter.memory.release(saved.iter().map(SavedBatch::bytes).sum());
         Ok(())
     }
 

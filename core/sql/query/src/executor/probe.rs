@@ -204,10 +204,7 @@ impl Executor<'_> {
         {
             return Ok(cached.table.clone());
         }
-        let (budget, probe_bytes) = (&self.meter.memory, &self.meter.probe_table_bytes);
-        // The memory in use that belongs to no probe table. Everything charged below belongs to
-        // the new table.
-        let other_bytes = self.buffer_bytes();
+        let earlier_bytes = self.buffer_bytes();
         let mut table = None;
         if let Some(chunks) = self.full_scan_chunks(&probe.input) {
             // If vectorized execution fails or is disabled, `table` stays `None`.
@@ -223,8 +220,7 @@ impl Executor<'_> {
                 ProbeTable::Rows(self.build_hash_table(&input, &probe.keys)?.into())
             }
         };
-        // The table outlives this run of the subquery, so its memory is recorded separately.
-        probe_bytes.set(budget.used().saturating_sub(other_bytes));
+        self.keep_buffers_since(earlier_bytes);
         tables.borrow_mut().push(CachedTable { probe: Rc::clone(probe), table: table.clone() });
         Ok(table)
     }

@@ -9,7 +9,7 @@ use super::batch::{
     aggregate_columns, collect_columns, is_faster_in_batches, with_referenced_columns,
 };
 use super::correlated_lookup::correlated_lookups;
-use super::prefetch::streamed_scan;
+use super::saved_batch::streamed_scan;
 use super::vectorized_join::SideColumns;
 use super::{PhysicalExpr, PhysicalPlan, SubPlan};
 use crate::storage::AccessPath;

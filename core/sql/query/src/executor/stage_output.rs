@@ -8,7 +8,7 @@ use super::join_index::JoinIndex;
 use super::{ColumnVector, KeyInterner};
 use alloc::vec;
 use alloc::vec::Vec;
-use core::cell::RefCell;
+use core::cell::{RefCell, RefMut};
 use shardlab_sql_value::{Row, Value};
 
 /// Rows in a single allocation, for partial aggregates that are read once.
@@ -93,20 +93,21 @@ impl StageOutput {
         self.hash_set.is_some()
     }
 
-    /// The positions of the values of `vector` that are among these rows. Returns `None` unless the
-    /// rows are hashed, have one column and no NULL, and so make IN false for all other values.
-    pub(super) fn find_members(&self, vector: ColumnVector<'_>) -> Option<Vec<u32>> {
-        let set = self.hash_set.as_ref().filter(|set| set.with_nulls.is_empty())?;
-        if self.rows.first()?.len() != 1 {
-            return None;
-        }
-        let mut index = set.index.borrow_mut();
-        let index = index.get_or_insert_with(|| {
-            let keys = ColumnVector::from_values(set.without_nulls.clone().into_values());
-            JoinIndex::new(vec![keys], set.without_nulls.len())
-        });
-        let len = vector.len();
-        Some(index.find(&[vector], len).probe_rows)
+    /// Whether the rows are hashed, and are one or more single values without a NULL. IN is then
+    /// false for every other value but NULL, and never compares rows one by one.
+    pub(super) fn has_indexable_set(&self) -> bool {
+        self.hash_set.as_ref().is_some_and(|set| set.with_nulls.is_empty())
+            && self.rows.first().is_some_and(|row| row.len() == 1)
+    }
+
+    /// An index of the values of an indexable set, with which a whole batch can be tested.
+    pub(super) fn set_index(&self) -> Option<RefMut<'_, JoinIndex>> {
+        let RowSet { without_nulls, index, .. } = self.hash_set.as_ref()?;
+        let build = || {
+            let keys = ColumnVector::from_values(without_nulls.clone().into_values());
+            JoinIndex::new(vec![keys], without_nulls.len())
+        };
+        Some(RefMut::map(index.borrow_mut(), |index| index.get_or_insert_with(build)))
     }
 
     /// Evaluates `value IN (these rows)`.

@@ -12,25 +12,35 @@
 
 use super::batch::{Batch, collect_columns, has_correlated_subquery};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
-use super::evaluate::LONG_STRING_BYTES;
 use super::{ColumnSlot, Executor, PhysicalExpr, SubPlan};
-use crate::plan::{ChainStep, Expr};
+use crate::plan::{ChainStep, Expr, Function};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
-use shardlab_sql_value::{SimplePattern, SqlResult, Type, Value};
+use shardlab_sql_value::{SqlResult, Type, Value};
 
 // A predicate yields one of these bytes per row. They are ordered so that AND is the minimum, OR is
 // the maximum, and NOT is the difference from `TRUE`.
-const FALSE: u8 = 0;
-const UNKNOWN: u8 = 1;
+pub(super) const FALSE: u8 = 0;
+pub(super) const UNKNOWN: u8 = 1;
 pub(super) const TRUE: u8 = 2;
 
 /// Products with this many decimal places or more are left to the row-at-a-time path.
 const PRODUCT_SCALE_LIMIT: u16 = 100;
 
-fn encode_truth(truth: Option<bool>) -> u8 {
+/// Whether `expr` has one value for a whole batch, and takes no work to evaluate. A column of an
+/// enclosing query is such a constant.
+pub(super) fn is_constant(expr: &PhysicalExpr) -> bool {
+    matches!(
+        expr,
+        Expr::Literal(_)
+            | Expr::Column(ColumnSlot::Outer { .. })
+            | Expr::ScalarSubquery(SubPlan::Materialized(_))
+    )
+}
+
+pub(super) fn encode_truth(truth: Option<bool>) -> u8 {
     match truth {
         Some(true) => TRUE,
         Some(false) => FALSE,
@@ -72,14 +82,6 @@ impl PrimitiveVector<'_> {
             self.data_type = PrimitiveType::Decimal(other_scale);
         }
         Some(())
-    }
-
-    /// The raw value that `value` would have in this vector; `None` if there is no exact one, or if
-    /// raw values cannot be compared.
-    pub(super) fn encode_constant(&self, value: &Value) -> Option<i64> {
-        let mut constant = PrimitiveVector::from_values(core::slice::from_ref(value))?;
-        constant.align_scale(self)?;
-        (constant.data_type == self.data_type && !value.is_null()).then(|| constant.values[0])
     }
 
     /// Adds, subtracts or multiplies; `None` if overflow is possible.
@@ -208,6 +210,13 @@ impl Executor<'_> {
         {
             return Ok(ColumnVector::Primitive(primitives));
         }
+        if let Expr::Call(function, args) = expr
+            && !matches!(function, Function::Coalesce | Function::Sequence(_))
+            && !args.iter().all(is_constant)
+            && !batch.reads_small_dictionary(expr)
+        {
+            return self.call_for_batch(*function, args, batch);
+        }
         let mut values = Vec::new();
         let visited = self.for_each_input_row(expr, batch, &mut |row| {
             values.push(self.evaluate(expr, row)?);
@@ -220,6 +229,32 @@ impl Executor<'_> {
         let mut owned = ColumnVector::default();
         owned.append(&vector.select(Some(&codes)));
         Ok(owned)
+    }
+
+    /// Calls a function that needs all its arguments for each row. Only the arguments that differ
+    /// between rows are replaced from one call to the next.
+    fn call_for_batch(
+        &self,
+        function: Function,
+        args: &[PhysicalExpr],
+        batch: &Batch<'_>,
+    ) -> SqlResult<ColumnVector<'static>> {
+        let (mut arguments, mut varying) = (vec![Value::Null; args.len()], Vec::new());
+        for (position, arg) in args.iter().enumerate() {
+            if is_constant(arg) {
+                arguments[position] = self.evaluate(arg, &[])?;
+            } else {
+                varying.push((position, self.evaluate_vector(arg, batch)?));
+            }
+        }
+        let mut results = Vec::with_capacity(batch.len);
+        for row in 0..batch.len {
+            for (position, vector) in &varying {
+                arguments[*position] = vector.value(row);
+            }
+            results.push(self.apply_function(function, &arguments)?);
+        }
+        Ok(ColumnVector::from_values(results))
     }
 
     pub(super) fn evaluate_vectors<'b>(
@@ -280,8 +315,7 @@ impl Executor<'_> {
     ) -> Option<PrimitiveVector<'b>> {
         let (first, rest, max_allowed_abs) = match expr {
             Expr::Column(ColumnSlot::Local(pos)) => return batch.primitives(*pos),
-            // Any other column belongs to an enclosing query and is constant within the batch.
-            Expr::Literal(_) | Expr::Column(_) | Expr::ScalarSubquery(SubPlan::Materialized(_)) => {
+            _ if is_constant(expr) => {
                 let value = self.evaluate(expr, &[]).ok().filter(|value| !value.is_null())?;
                 return PrimitiveVector::from_values(&[value]);
             }
@@ -314,55 +348,6 @@ impl Executor<'_> {
     ) -> Option<Vec<u8>> {
         let right = self.evaluate_primitive(right, batch)?;
         self.evaluate_primitive(left, batch)?.compare(op, right, batch.len)
-    }
-
-    /// The truth of `operand IN (the output of stage)`, if `operand` is primitive.
-    fn in_stage_output(
-        &self,
-        operand: &PhysicalExpr,
-        stage: usize,
-        batch: &Batch<'_>,
-    ) -> Option<Vec<u8>> {
-        let operand = self.evaluate_primitive(operand, batch)?;
-        if operand.values.len() != batch.len {
-            return None;
-        }
-        let mut truths = vec![FALSE; batch.len];
-        for (truth, _) in truths.iter_mut().zip(&*operand.nulls).filter(|(_, is_null)| **is_null) {
-            *truth = UNKNOWN;
-        }
-        for pos in self.stage_output(stage).ok()?.find_members(ColumnVector::Primitive(operand))? {
-            truths[pos as usize] = TRUE;
-        }
-        Some(truths)
-    }
-
-    /// The truth of a case-sensitive `text LIKE pattern`, for a column of short strings and a
-    /// constant pattern, which is then analyzed only once.
-    fn like_constant(
-        &self,
-        text: &PhysicalExpr,
-        pattern: &PhysicalExpr,
-        batch: &Batch<'_>,
-    ) -> Option<Vec<u8>> {
-        let (Expr::Column(ColumnSlot::Local(column)), Expr::Literal(Value::Text(pattern))) =
-            (text, pattern)
-        else {
-            return None;
-        };
-        let pattern = SimplePattern::new(pattern, self.default_like_escape())?;
-        let vector = batch.column(*column);
-        if vector.small_dictionary().is_some() {
-            return None;
-        }
-        let truth = |pos| match &*vector.borrow_value(pos) {
-            Value::Null => Some(UNKNOWN),
-            Value::Text(text) if text.len() < LONG_STRING_BYTES => {
-                Some(encode_truth(Some(pattern.matches(text))))
-            }
-            _ => None,
-        };
-        (0..batch.len).map(truth).collect()
     }
 
     /// The truth of `expr` for each row of the batch.
@@ -401,7 +386,10 @@ impl Executor<'_> {
                 })
             }
             Expr::InSubquery { operand, query: SubPlan::Materialized(stage), negated } => {
-                self.in_stage_output(operand, *stage, batch).map(|truths| not_if(*negated, truths))
+                self.in_stage_output(operand, *stage, batch)?.map(|truths| not_if(*negated, truths))
+            }
+            Expr::In { operand, list, negated } => {
+                self.in_literal_list(operand, list, batch)?.map(|truths| not_if(*negated, truths))
             }
             Expr::Like(operands, options) if !options.case_insensitive => match &**operands {
                 (text, pattern, None) => self

@@ -370,6 +370,21 @@ fn prefetching_needs_no_memory_for_unwanted_rows() {
 }
 
 #[test]
+fn reused_joins_match_row_execution() {
+    // The first join is the same for every outer row, and the second is not.
+    let queries = ["k.weight = 1", "k.weight = o.weight"].map(|condition| {
+        format!(
+            "SELECT o.id, (SELECT sum(price) FROM items i JOIN kinds k ON k.id = i.line
+                WHERE {condition} AND i.loose_id + k.id > o.id * 100) FROM kinds o"
+        )
+    });
+    assert_same_results_and_work(PARENTS_AND_ITEMS, &queries);
+    let three_tables = "SELECT o.id, (SELECT min(price) FROM items i, kinds k, parents p
+        WHERE k.id = i.line AND p.id = i.loose_id AND k.id = 3 AND p.other > o.id * 80) FROM kinds o";
+    assert_same_results_and_work(PARENTS_AND_ITEMS, &[three_tables.into()]);
+}
+
+#[test]
 fn specialized_filters_match_row_execution() {
     let conditions = [
         "price >= 1.5 AND price < 3 AND price <> 2",
@@ -384,6 +399,15 @@ fn specialized_filters_match_row_execution() {
         "line NOT IN (SELECT weight FROM kinds WHERE weight > 9)",
         "price IN (SELECT exact FROM parents WHERE id % 7 = 0)",
         "price > (SELECT max(weight) FROM kinds)",
+        "price < (SELECT avg(price) FROM items) AND price >= 2.001",
+        "price - 9 < 0 AND price = 2.250",
+        "price = 2.251",
+        "line >= 2.5 AND line <= 7.5",
+        "line NOT IN (1, 4.0, 4.5)",
+        "line NOT IN (1, NULL)",
+        "name NOT IN (SELECT name FROM parents)",
+        "substr(name, 2, line) IN ('1', '25', '')",
+        "substr(name, 2, 2) NOT IN ('10', '25')",
         "name LIKE 'n%1%0'",
         "name NOT LIKE '%2%3%'",
     ];
