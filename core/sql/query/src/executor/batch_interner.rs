@@ -18,9 +18,9 @@
 //! (9, 30)    (0, 9) -> 1      (1, 30) -> 1
 //! ```
 //!
-//! Small codes after the prefix 0, such as the values of a serial key, index an array directly. A key
-//! with many prefixes often has only one code after each, as in `GROUP BY id, name`. The first code
-//! after a prefix is therefore kept in an array too. All other pairs go into a hash table.
+//! Small codes after the prefix 0, such as the values of a serial key, index an array directly. A
+//! key with many prefixes often has only one code after each, as in `GROUP BY id, name`. The first
+//! code after a prefix is therefore kept in an array too. All other pairs go into a hash table.
 
 use super::KeyInterner;
 use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};

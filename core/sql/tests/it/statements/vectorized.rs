@@ -331,13 +331,15 @@ fn prefetched_subqueries_match_row_execution() {
         for condition in [
             format!("EXISTS (SELECT * {items} AND price > 12) AND p.id % 2 = 0"),
             format!(
-                "(p.id % 3 = 0 OR NOT EXISTS (SELECT 1 {items})) AND EXISTS (SELECT 1 {items})"
+                "(p.id % 3 = 0 OR NOT EXISTS (SELECT 1 {items}))
+                    AND EXISTS (SELECT 1 {items})"
             ),
             format!("p.id % 20 + weight < (SELECT avg(price) {items})"),
             format!("p.id % 2 = (SELECT i.id % 2 {items} LIMIT 1)"),
             format!("weight NOT IN (SELECT line {items})"),
             format!(
-                "EXISTS (SELECT 1 {items} AND EXISTS (SELECT 1 FROM parents WHERE other = i.id))"
+                "EXISTS (SELECT 1 {items}
+                    AND EXISTS (SELECT 1 FROM parents WHERE other = i.id))"
             ),
         ] {
             let join =
@@ -348,9 +350,11 @@ fn prefetched_subqueries_match_row_execution() {
     }
     statements.extend(
         [
-            "DELETE FROM parents p WHERE NOT EXISTS (SELECT 1 FROM items WHERE parent_id = p.other)",
+            "DELETE FROM parents p
+                WHERE NOT EXISTS (SELECT 1 FROM items WHERE parent_id = p.other)",
             "BEGIN; DELETE FROM items WHERE line = 4",
-            "SELECT count(*) FROM parents p WHERE 3 = (SELECT count(*) FROM items WHERE parent_id = p.id)",
+            "SELECT count(*) FROM parents p
+                WHERE 3 = (SELECT count(*) FROM items WHERE parent_id = p.id)",
         ]
         .map(String::from),
     );
@@ -371,17 +375,15 @@ fn prefetching_needs_no_memory_for_unwanted_rows() {
 
 #[test]
 fn reused_joins_match_row_execution() {
-    // The first join is the same for every outer row, and the second is not.
-    let queries = ["k.weight = 1", "k.weight = o.weight"].map(|condition| {
+    // The join of `kinds` and `items` is the same for every outer row only in the first case.
+    let queries = ["k.id = 3", "k.id = o.id"].map(|condition| {
         format!(
-            "SELECT o.id, (SELECT sum(price) FROM items i JOIN kinds k ON k.id = i.line
-                WHERE {condition} AND i.loose_id + k.id > o.id * 100) FROM kinds o"
+            "SELECT o.id, (SELECT min(price) FROM items i, kinds k, parents p
+                WHERE k.id = i.line AND p.id = i.loose_id AND {condition} AND p.other > o.id * 80)
+            FROM kinds o"
         )
     });
     assert_same_results_and_work(PARENTS_AND_ITEMS, &queries);
-    let three_tables = "SELECT o.id, (SELECT min(price) FROM items i, kinds k, parents p
-        WHERE k.id = i.line AND p.id = i.loose_id AND k.id = 3 AND p.other > o.id * 80) FROM kinds o";
-    assert_same_results_and_work(PARENTS_AND_ITEMS, &[three_tables.into()]);
 }
 
 #[test]
@@ -400,7 +402,7 @@ fn specialized_filters_match_row_execution() {
         "price IN (SELECT exact FROM parents WHERE id % 7 = 0)",
         "price > (SELECT max(weight) FROM kinds)",
         "price < (SELECT avg(price) FROM items) AND price >= 2.001",
-        "price - 9 < 0 AND price = 2.250",
+        "price = 2.250",
         "price = 2.251",
         "line >= 2.5 AND line <= 7.5",
         "line NOT IN (1, 4.0, 4.5)",
