@@ -44,6 +44,8 @@ const MIN_ARRAY_PREFIX_ID: u32 = 1024;
 const PREFIX_SHIFT: u32 = 36;
 /// The code of a value that is not in the dictionary. It matches no key, as IDs are not negative.
 const UNKNOWN_CODE: i64 = -1;
+/// The code of the value in `Level::first_values` for the key's prefix.
+const FIRST_VALUE_CODE: i64 = -2;
 
 /// Maps keys to consecutive IDs. NULL equals NULL.
 #[derive(Clone, Debug, Default)]
@@ -80,6 +82,9 @@ struct Level {
     direct: Vec<u32>,
     /// The first key that was inserted with each prefix, indexed by `Prefix::array_position`.
     first_keys: Vec<Bucket>,
+    /// The values of those keys, if the column is not primitive. They bypass `dictionary`, so a
+    /// string that the earlier columns determine is compared but never hashed.
+    first_values: Vec<Value>,
     /// Linear-probing table for all other keys.
     buckets: Vec<Bucket>,
     /// The number of keys in `buckets`.
@@ -273,6 +278,52 @@ impl Level {
         }
     }
 
+    /// Whether `value` is the first one after the prefix with this ID, which it becomes if the
+    /// prefix is new. Rows must come in order, so that new prefixes have consecutive IDs.
+    fn is_first_value(&mut self, prefix_id: u32, value: &Value, on_missing: OnMissing) -> bool {
+        if prefix_id == NO_ENTRY {
+            return false;
+        }
+        let Some(position) = Prefix::new(prefix_id, false).array_position() else { return false };
+        if on_missing == OnMissing::Insert && position == self.first_values.len() {
+            self.first_values.push(value.clone());
+            return true;
+        }
+        self.first_values.get(position) == Some(value)
+    }
+
+    /// The code of a `value` that follows the prefix with this ID.
+    fn encode_after(&mut self, prefix_id: u32, value: &Value, on_missing: OnMissing) -> i64 {
+        if self.is_first_value(prefix_id, value, on_missing) {
+            return FIRST_VALUE_CODE;
+        }
+        self.encode(value, on_missing)
+    }
+
+    /// The code of each row of a column whose raw values cannot serve as codes.
+    fn encode_column(
+        &mut self,
+        prefix_ids: &[u32],
+        vector: &ColumnVector<'_>,
+        on_missing: OnMissing,
+    ) -> Vec<i64> {
+        let rows = prefix_ids.iter().copied().enumerate();
+        let Some(dictionary) = vector.small_dictionary() else {
+            let encode = |(row, id)| self.encode_after(id, &vector.borrow_value(row), on_missing);
+            return rows.map(encode).collect();
+        };
+        // The column has its own dictionary, so encode each entry and not each row.
+        let entry_codes: Vec<i64> =
+            dictionary.entries.iter().map(|entry| self.encode(entry, on_missing)).collect();
+        let mut codes = gather(&entry_codes, Some(dictionary.codes)).into_owned();
+        for (row, prefix_id) in rows.filter(|(_, prefix_id)| *prefix_id >= MIN_ARRAY_PREFIX_ID) {
+            if self.is_first_value(prefix_id, &vector.borrow_value(row), on_missing) {
+                codes[row] = FIRST_VALUE_CODE;
+            }
+        }
+        codes
+    }
+
     /// The value's code, which is its ID in the dictionary.
     fn encode(&mut self, value: &Value, on_missing: OnMissing) -> i64 {
         let key = core::slice::from_ref(value);
@@ -324,7 +375,7 @@ impl BatchInterner {
         for key in values.chunks(self.levels.len().max(1)) {
             let mut id = [0];
             for (level, value) in self.levels.iter_mut().zip(key) {
-                let code = level.encode(value, OnMissing::Insert);
+                let code = level.encode_after(id[0], value, OnMissing::Insert);
                 level.extend_prefixes(&mut id, &[code], /* nulls */ &[], OnMissing::Insert);
             }
         }
@@ -354,18 +405,7 @@ impl BatchInterner {
                 );
                 continue;
             }
-            // The column may have its own dictionary; then encode each entry, not each row.
-            let codes: Vec<i64> = match vector.small_dictionary() {
-                Some(dictionary) => {
-                    let entries = dictionary.entries.iter();
-                    let entry_codes: Vec<i64> =
-                        entries.map(|entry| level.encode(entry, on_missing)).collect();
-                    gather(&entry_codes, Some(dictionary.codes)).into_owned()
-                }
-                None => (0..row_count)
-                    .map(|row| level.encode(&vector.borrow_value(row), on_missing))
-                    .collect(),
-            };
+            let codes = level.encode_column(&ids, vector, on_missing);
             level.extend_prefixes(&mut ids, &codes, /* nulls */ &[], on_missing);
         }
         ids

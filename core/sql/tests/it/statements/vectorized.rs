@@ -307,14 +307,15 @@ fn assert_same_results_and_work(setup: &str, statements: &[String]) {
 const PARENTS_AND_ITEMS: &str = "
     CREATE TABLE parents (id INTEGER PRIMARY KEY, other INTEGER, exact NUMERIC(8, 1), name TEXT);
     CREATE TABLE items (id INTEGER PRIMARY KEY, parent_id INTEGER, line INTEGER, loose_id INTEGER,
-        price NUMERIC(8, 2), name TEXT);
+        price NUMERIC(8, 2), name TEXT, tag TEXT);
     CREATE INDEX ON items (parent_id, line);
     CREATE TABLE kinds (id INTEGER PRIMARY KEY, weight INTEGER);
     INSERT INTO kinds SELECT i, i % 4 FROM generate_series(1, 20) i;
     INSERT INTO parents SELECT i, nullif(i % 1700, 3), i * 0.5, 'n' || i % 2500
         FROM generate_series(1, 4500) i;
     INSERT INTO items SELECT i, nullif(i * 7 % 1900, 5), nullif(i * 13 % 11, 0),
-        nullif(i * 3 % 2100, 6), i % 97 * 0.25, nullif('n' || i % 3000, 'n9')
+        nullif(i * 3 % 2100, 6), i % 97 * 0.25, nullif('n' || i % 3000, 'n9'),
+        CASE WHEN i < 5000 THEN 't' || i % 8 ELSE 't' || i END
         FROM generate_series(1, 6000) i";
 
 #[test]
@@ -422,6 +423,11 @@ fn keys_with_many_prefixes_match_row_execution() {
     let queries = [
         "SELECT parent_id, line, count(*), sum(price) FROM items GROUP BY parent_id, line",
         "SELECT loose_id, parent_id % 2, count(DISTINCT line) FROM items GROUP BY 1, 2",
+        "SELECT parent_id, name, count(*) FROM items GROUP BY 1, 2",
+        // The second key has a small dictionary in the first chunk of `items`, but not in the next.
+        "SELECT loose_id, tag, count(*) FROM items GROUP BY 1, 2",
+        "SELECT a.id, b.id FROM items a JOIN items b
+            ON a.parent_id = b.parent_id AND a.tag = b.tag",
         "SELECT a.id, b.id FROM items a LEFT JOIN items b
             ON a.parent_id = b.loose_id AND a.line = b.line",
     ];
