@@ -16,7 +16,7 @@
 use super::{Executor, OuterRow, PhysicalPlan, RowFlow, RowSink, report_progress};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_sql_value::memory::{payload_bytes, row_bytes};
+use shardlab_sql_value::memory::{ROW_BYTES, VALUE_BYTES, payload_bytes, row_bytes};
 use shardlab_sql_value::{Decimal, SqlResult, Value};
 
 /// Shorter values are charged only with the rows that keep them.
@@ -92,6 +92,11 @@ impl Executor<'_> {
         self.meter.memory.charge(bytes)
     }
 
+    /// Charges `rows` rows that were copied into `columns` column vectors, and their index.
+    pub(super) fn charge_vectors(&self, rows: usize, columns: usize) -> SqlResult<()> {
+        self.charge_memory(rows as u64 * (ROW_BYTES + columns as u64 * VALUE_BYTES))
+    }
+
     /// Charges a key that was added to a hash table. The table's arrays grow by doubling, so they
     /// take up to twice the size of their contents.
     pub(super) fn charge_key(&self, key: &[Value]) -> SqlResult<()> {
@@ -159,6 +164,12 @@ impl Executor<'_> {
     /// build such a table, which outlives the operator and must not be released with its buffers.
     pub(super) fn buffer_bytes(&self) -> u64 {
         self.meter.memory.used().saturating_sub(self.meter.probe_table_bytes.get())
+    }
+
+    /// Makes the buffers that were charged since `buffer_bytes` returned `earlier` outlive the
+    /// current run of a correlated subquery.
+    pub(super) fn keep_buffers_since(&self, earlier: u64) {
+        self.meter.probe_table_bytes.set(self.meter.memory.used().saturating_sub(earlier));
     }
 
     /// Releases the buffers that were charged since `buffer_bytes` returned `earlier`.

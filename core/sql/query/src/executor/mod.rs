@@ -22,18 +22,24 @@ mod batch_interner;
 mod buffered_aggregate;
 mod column_vector;
 mod composite;
+mod correlated_lookup;
 mod cross_join_guard;
 mod evaluate;
 mod frame;
 mod function;
 mod function_scan;
+mod invariant_join;
 mod join;
+mod join_index;
 mod key_interner;
 mod lateral;
 mod memory;
+mod prefetch;
 mod probe;
 mod random;
+mod range_filter;
 mod regression;
+mod saved_batch;
 mod scanned_columns;
 mod scans;
 mod sequence_calls;
@@ -45,6 +51,7 @@ mod table_scan;
 mod variance;
 mod vectorized_expr;
 mod vectorized_join;
+mod vectorized_match;
 mod vectorized_ops;
 mod window;
 
@@ -55,6 +62,7 @@ pub(crate) use evaluate::evaluate_for_folding;
 pub(crate) use function::call as call_function;
 pub use join::{HashJoin, JoinKey, JoinType};
 pub use key_interner::{Interned, KeyInterner};
+pub use prefetch::Prefetched;
 pub use probe::SubqueryProbe;
 pub use scanned_columns::visit_scanned_columns;
 pub use scans::{has_subquery, may_satisfy};
@@ -190,6 +198,8 @@ pub struct Executor<'r> {
     pub stage_outputs: &'r [Option<Rc<StageOutput>>],
     /// The current row of the enclosing query, while a correlated subquery runs.
     pub outer: Option<&'r OuterRow<'r>>,
+    /// The rows that were fetched in advance for the correlated subqueries that are running.
+    pub prefetched: Option<&'r Prefetched<'r>>,
     pub meter: &'r ResourceMeter,
 }
 
@@ -217,10 +227,12 @@ pub struct ResourceMeter {
     /// What the statement held before this meter was made, and what operators have charged since.
     memory: MemoryBudget,
     long_values: RefCell<memory::LongValues>,
-    /// The part of `memory` that `probe_tables` take.
+    /// The part of `memory` that `probe_tables` and `invariant_joins` take.
     probe_table_bytes: Cell<u64>,
     /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
     probe_tables: RefCell<probe::ProbeTables>,
+    /// The outputs of joins that all runs of a correlated subquery share.
+    invariant_joins: RefCell<Vec<Rc<invariant_join::InvariantJoin>>>,
     /// The progress of an expression that calls sequence functions.
     sequence_calls: RefCell<sequence_calls::Replay>,
     /// Set once vectorized execution has failed.
@@ -271,6 +283,7 @@ impl ResourceMeter {
             long_values: RefCell::default(),
             probe_table_bytes: Cell::new(0),
             probe_tables: RefCell::default(),
+            invariant_joins: RefCell::default(),
             call_context: Default::default(),
             sequence_calls: RefCell::default(),
             force_row_mode: Cell::new(false),
@@ -330,7 +343,7 @@ pub struct OuterRow<'r> {
 impl<'r> Executor<'r> {
     /// An executor without tables or stage outputs.
     pub fn scalar(dialect: Dialect, meter: &'r ResourceMeter) -> Self {
-        Self { dialect, store: None, stage_outputs: &[], outer: None, meter }
+        Self { dialect, store: None, stage_outputs: &[], outer: None, prefetched: None, meter }
     }
 
     /// Counts `rows` against the work limit.
@@ -395,8 +408,7 @@ impl<'r> Executor<'r> {
                 (0..batch.len).try_for_each(|pos| keep(&mut rows, batch.row(pos, &mut scratch)))
             })
         };
-        // Only a join gains from batches here, since a filter over a scan uses them by itself.
-        if batch::has_join(plan)
+        if batch::is_faster_in_batches(plan)
             && self.is_vectorizable(plan)
             && self.try_vectorized(&mut collect_batches)
         {

@@ -4,8 +4,11 @@
 //! kept as a hash set. NULL complicates that test: `3 IN (1, NULL)` is UNKNOWN and not false. Rows
 //! with a NULL are therefore kept apart, and compared one by one after a lookup has missed.
 
-use super::KeyInterner;
+use super::join_index::JoinIndex;
+use super::{ColumnVector, KeyInterner};
+use alloc::vec;
 use alloc::vec::Vec;
+use core::cell::{RefCell, RefMut};
 use shardlab_sql_value::{Row, Value};
 
 /// Rows in a single allocation, for partial aggregates that are read once.
@@ -39,6 +42,8 @@ pub struct StageOutput {
 struct RowSet {
     without_nulls: KeyInterner,
     with_nulls: Vec<Row>,
+    /// `without_nulls` in the form that tests a whole batch. It is built when it is first used.
+    index: RefCell<Option<JoinIndex>>,
 }
 
 impl RowSet {
@@ -86,6 +91,23 @@ impl StageOutput {
     #[must_use]
     pub fn has_hash_set(&self) -> bool {
         self.hash_set.is_some()
+    }
+
+    /// Whether the rows are hashed, and are one or more single values without a NULL. IN is then
+    /// false for every other value but NULL, and never compares rows one by one.
+    pub(super) fn has_indexable_set(&self) -> bool {
+        self.hash_set.as_ref().is_some_and(|set| set.with_nulls.is_empty())
+            && self.rows.first().is_some_and(|row| row.len() == 1)
+    }
+
+    /// An index of the values of an indexable set, with which a whole batch can be tested.
+    pub(super) fn set_index(&self) -> Option<RefMut<'_, JoinIndex>> {
+        let RowSet { without_nulls, index, .. } = self.hash_set.as_ref()?;
+        let build = || {
+            let keys = ColumnVector::from_values(without_nulls.clone().into_values());
+            JoinIndex::new(vec![keys], without_nulls.len())
+        };
+        Some(RefMut::map(index.borrow_mut(), |index| index.get_or_insert_with(build)))
     }
 
     /// Evaluates `value IN (these rows)`.

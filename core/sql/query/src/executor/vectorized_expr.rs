@@ -12,8 +12,8 @@
 
 use super::batch::{Batch, collect_columns, has_correlated_subquery};
 use super::column_vector::{ColumnVector, PrimitiveType, PrimitiveVector, gather, is_null};
-use super::{ColumnSlot, Executor, PhysicalExpr};
-use crate::plan::{ChainStep, Expr};
+use super::{ColumnSlot, Executor, PhysicalExpr, SubPlan};
+use crate::plan::{ChainStep, Expr, Function};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
@@ -22,14 +22,25 @@ use shardlab_sql_value::{SqlResult, Type, Value};
 
 // A predicate yields one of these bytes per row. They are ordered so that AND is the minimum, OR is
 // the maximum, and NOT is the difference from `TRUE`.
-const FALSE: u8 = 0;
-const UNKNOWN: u8 = 1;
+pub(super) const FALSE: u8 = 0;
+pub(super) const UNKNOWN: u8 = 1;
 pub(super) const TRUE: u8 = 2;
 
 /// Products with this many decimal places or more are left to the row-at-a-time path.
 const PRODUCT_SCALE_LIMIT: u16 = 100;
 
-fn encode_truth(truth: Option<bool>) -> u8 {
+/// Whether `expr` has one value for a whole batch, and takes no work to evaluate. A column of an
+/// enclosing query is such a constant.
+pub(super) fn is_constant(expr: &PhysicalExpr) -> bool {
+    matches!(
+        expr,
+        Expr::Literal(_)
+            | Expr::Column(ColumnSlot::Outer { .. })
+            | Expr::ScalarSubquery(SubPlan::Materialized(_))
+    )
+}
+
+pub(super) fn encode_truth(truth: Option<bool>) -> u8 {
     match truth {
         Some(true) => TRUE,
         Some(false) => FALSE,
@@ -167,6 +178,14 @@ fn combine_truths(truths: &mut [u8], other: &[u8], is_and: bool) {
     }
 }
 
+fn not(truths: Vec<u8>) -> Vec<u8> {
+    truths.into_iter().map(|truth| TRUE - truth).collect()
+}
+
+fn not_if(negated: bool, truths: Vec<u8>) -> Vec<u8> {
+    if negated { not(truths) } else { truths }
+}
+
 /// What a fallback to the row-at-a-time evaluator has produced one result for.
 enum Visited {
     Rows,
@@ -191,6 +210,13 @@ impl Executor<'_> {
         {
             return Ok(ColumnVector::Primitive(primitives));
         }
+        if let Expr::Call(function, args) = expr
+            && !matches!(function, Function::Coalesce | Function::Sequence(_))
+            && !args.iter().all(is_constant)
+            && !batch.reads_small_dictionary(expr)
+        {
+            return self.call_for_batch(*function, args, batch);
+        }
         let mut values = Vec::new();
         let visited = self.for_each_input_row(expr, batch, &mut |row| {
             values.push(self.evaluate(expr, row)?);
@@ -203,6 +229,32 @@ impl Executor<'_> {
         let mut owned = ColumnVector::default();
         owned.append(&vector.select(Some(&codes)));
         Ok(owned)
+    }
+
+    /// Calls a function that needs all its arguments for each row. Only the arguments that differ
+    /// between rows are replaced from one call to the next.
+    fn call_for_batch(
+        &self,
+        function: Function,
+        args: &[PhysicalExpr],
+        batch: &Batch<'_>,
+    ) -> SqlResult<ColumnVector<'static>> {
+        let (mut arguments, mut varying) = (vec![Value::Null; args.len()], Vec::new());
+        for (position, arg) in args.iter().enumerate() {
+            if is_constant(arg) {
+                arguments[position] = self.evaluate(arg, &[])?;
+            } else {
+                varying.push((position, self.evaluate_vector(arg, batch)?));
+            }
+        }
+        let mut results = Vec::with_capacity(batch.len);
+        for row in 0..batch.len {
+            for (position, vector) in &varying {
+                arguments[*position] = vector.value(row);
+            }
+            results.push(self.apply_function(function, &arguments)?);
+        }
+        Ok(ColumnVector::from_values(results))
     }
 
     pub(super) fn evaluate_vectors<'b>(
@@ -233,18 +285,17 @@ impl Executor<'_> {
     ) -> SqlResult<Visited> {
         let mut columns = Vec::new();
         collect_columns(expr, &mut columns);
-        let vectors: Vec<ColumnVector<'_>> = columns.iter().map(|pos| batch.column(*pos)).collect();
         let mut row = vec![Value::Null; batch.width()];
-        match &vectors[..] {
+        match columns[..] {
             _ if has_correlated_subquery(expr) => {}
             [] => {
                 visit(&row)?;
                 return Ok(Visited::DictionaryEntries { codes: vec![0; batch.len] });
             }
-            [vector] => {
-                if let Some(dictionary) = vector.small_dictionary() {
+            [column] => {
+                if let Some(dictionary) = batch.column(column).small_dictionary() {
                     for value in dictionary.entries {
-                        row[columns[0]] = value.clone();
+                        row[column] = value.clone();
                         visit(&row)?;
                     }
                     return Ok(Visited::DictionaryEntries { codes: dictionary.codes.to_vec() });
@@ -252,12 +303,7 @@ impl Executor<'_> {
             }
             _ => {}
         }
-        for pos in 0..batch.len {
-            for (column, vector) in columns.iter().zip(&vectors) {
-                row[*column] = vector.value(pos);
-            }
-            visit(&row)?;
-        }
+        batch.for_each_row(&columns, &mut |_, row| visit(row))?;
         Ok(Visited::Rows)
     }
 
@@ -269,8 +315,7 @@ impl Executor<'_> {
     ) -> Option<PrimitiveVector<'b>> {
         let (first, rest, max_allowed_abs) = match expr {
             Expr::Column(ColumnSlot::Local(pos)) => return batch.primitives(*pos),
-            // Any other column belongs to an enclosing query and is constant within the batch.
-            Expr::Literal(_) | Expr::Column(_) => {
+            _ if is_constant(expr) => {
                 let value = self.evaluate(expr, &[]).ok().filter(|value| !value.is_null())?;
                 return PrimitiveVector::from_values(&[value]);
             }
@@ -311,7 +356,6 @@ impl Executor<'_> {
         expr: &PhysicalExpr,
         batch: &Batch<'_>,
     ) -> SqlResult<Vec<u8>> {
-        let not = |truths: Vec<u8>| truths.into_iter().map(|truth| TRUE - truth).collect();
         let vectorized = match expr {
             // This evaluates every term for every row, so it excludes correlated subqueries, which
             // must run only for the rows that earlier terms leave undecided.
@@ -338,9 +382,21 @@ impl Executor<'_> {
                 let high = self.compare_primitive(value, Comparison::LessEqual, upper, batch);
                 low.zip(high).map(|(mut low, high)| {
                     combine_truths(&mut low, &high, /* is_and */ true);
-                    if *negated { not(low) } else { low }
+                    not_if(*negated, low)
                 })
             }
+            Expr::InSubquery { operand, query: SubPlan::Materialized(stage), negated } => {
+                self.in_stage_output(operand, *stage, batch)?.map(|truths| not_if(*negated, truths))
+            }
+            Expr::In { operand, list, negated } => {
+                self.in_literal_list(operand, list, batch)?.map(|truths| not_if(*negated, truths))
+            }
+            Expr::Like(operands, options) if !options.case_insensitive => match &**operands {
+                (text, pattern, None) => self
+                    .like_constant(text, pattern, batch)
+                    .map(|truths| not_if(options.negated, truths)),
+                _ => None,
+            },
             _ => None,
         };
         if let Some(truths) = vectorized {
