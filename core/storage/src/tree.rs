@@ -61,7 +61,7 @@ impl<K, V> Default for CowTree<K, V> {
 
 /// The child whose range contains `key`. A key below all others belongs to the first child.
 fn child_index_for<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
-    children.partition_point(|child| child.min_key <= *key).saturating_sub(1)
+    children.partition_point(|child| child.min_key.cmp(key).is_le()).saturating_sub(1)
 }
 
 impl<K: Ord + Clone, V: Clone> Node<K, V> {
@@ -187,6 +187,17 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         children.splice(index..index, left.into_child().into_iter().chain(upper));
     }
 
+    /// The entries of the leaf whose range contains `key`.
+    fn leaf_for(&self, key: &K) -> &[(K, V)] {
+        let mut node = self;
+        loop {
+            match node {
+                Self::Leaf(entries) => return entries,
+                Self::Inner(children) => node = &children[child_index_for(children, key)].node,
+            }
+        }
+    }
+
     /// The number of entries that are less than `key`.
     fn rank_before(&self, key: &K) -> u64 {
         self.rank(key, |other| other < key)
@@ -235,7 +246,22 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
         &'a self,
         low: Bound<&K>,
     ) -> impl Iterator<Item = &'a (K, V)> + use<'a, K, V> {
-        Scan::new(&self.root, self.ranks((low, Bound::Unbounded)))
+        let (leaf, start) = match low {
+            Bound::Included(key) | Bound::Excluded(key) => {
+                let leaf = self.root.leaf_for(key);
+                let start = match leaf.binary_search_by(|(existing, _)| existing.cmp(key)) {
+                    Ok(index) if matches!(low, Bound::Excluded(_)) => index + 1,
+                    Ok(index) | Err(index) => index,
+                };
+                (leaf, start)
+            }
+            Bound::Unbounded => (leaf_at(&self.root, 0).leaf, 0),
+        };
+        // Most lookups end within their first leaf, so ranks are computed only for those that don't.
+        let later_leaves = leaf.last().into_iter().flat_map(|(last_key, _)| {
+            Scan::new(&self.root, self.root.rank_after(last_key)..self.len)
+        });
+        leaf[start..].iter().chain(later_leaves)
     }
 
     /// The ranks of the entries within the bounds.
@@ -259,16 +285,8 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
     type Entry = (K, V);
 
     fn get(&self, key: &K) -> Option<&(K, V)> {
-        let mut node = &*self.root;
-        loop {
-            match node {
-                Node::Leaf(entries) => {
-                    let index = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
-                    return entries.get(index);
-                }
-                Node::Inner(children) => node = &children[child_index_for(children, key)].node,
-            }
-        }
+        let leaf = self.root.leaf_for(key);
+        leaf.get(leaf.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?)
     }
 
     fn put(&mut self, (key, value): (K, V)) -> Option<(K, V)> {
@@ -459,6 +477,21 @@ mod tests {
         assert_eq!(tree.count((Bound::Included(&10), Bound::Excluded(&20))), 5);
         assert_eq!(tree.count((Bound::Excluded(&11), Bound::Included(&20))), 5);
         assert_eq!(tree.count((Bound::Included(&20), Bound::Included(&10))), 0);
+    }
+
+    #[test]
+    fn iter_from_agrees_with_scan_at_every_position() {
+        let mut tree = CowTree::default();
+        assert_eq!(tree.iter_from(Bound::Unbounded).count(), 0);
+        for key in 0..600_u64 {
+            tree.put((2 * key + 1, ()));
+        }
+        assert!(tree.iter_from(Bound::Unbounded).eq(tree.scan(..)));
+        for key in 0..=1_200 {
+            for low in [Bound::Included(&key), Bound::Excluded(&key)] {
+                assert!(tree.iter_from(low).eq(tree.scan((low, Bound::Unbounded))), "{low:?}");
+            }
+        }
     }
 
     #[test]

@@ -17,8 +17,8 @@ use super::intents::{LastCommand, LatestWrite, ShardTxn};
 use super::partition::report_write_progress;
 use super::store::TxnRecord;
 use super::{
-    Change, LockRequest, LockStatus, LockTarget, Receipt, RowWrite, SchemaOp, ShardRequest,
-    ShardResponse, ShardStore, TableWrite,
+    Change, KeyValues, LockRequest, LockStatus, LockTarget, Receipt, RowWrite, SchemaOp,
+    ShardRequest, ShardResponse, ShardStore, TableWrite,
 };
 use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, restart_error};
 use alloc::collections::BTreeSet;
@@ -363,6 +363,7 @@ impl ShardStore {
                 return Ok(false);
             }
             for key in keys {
+                let key = KeyValues::new(key.iter());
                 let target =
                     LockTarget::Key { key, index_id: index.id, table: Rc::clone(&write.table) };
                 let locks = &mut self.state.locks;

@@ -70,7 +70,7 @@ impl ShardRequest {
             Self::Lock { locks, .. } => {
                 for lock in locks {
                     if let LockTarget::Key { key, .. } = &lock.target {
-                        visit(None, key);
+                        visit(None, &key.to_vec());
                     }
                 }
             }

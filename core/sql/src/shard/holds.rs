@@ -255,7 +255,9 @@ impl ShardStore {
             LockTarget::Key { key, index_id, table } => {
                 let mut indexes =
                     self.partition(table).into_iter().flat_map(|stored| &stored.table().indexes);
-                indexes.any(|index| index.id == *index_id && hold.moves_key_lock(table, index, key))
+                let key = key.to_vec();
+                indexes
+                    .any(|index| index.id == *index_id && hold.moves_key_lock(table, index, &key))
             }
             LockTarget::Feed(_) => false,
         }

@@ -1,5 +1,6 @@
 //! Read-only access to the state that queries cannot see, for pictures of a shard.
 
+use super::partition::unpack;
 use super::{LockTarget, ShardStore, TablePartition};
 use alloc::borrow::Cow;
 use alloc::collections::BTreeMap;
@@ -32,6 +33,6 @@ impl TablePartition {
     /// The rows that have an entry in the index at `position`, in the order of the index.
     pub fn indexed_rows(&self, position: usize) -> impl Iterator<Item = Cow<'_, Row>> {
         let entries = self.index_range(position, &[], /* low */ None, /* high */ None);
-        entries.into_iter().flatten().map(|(_, row)| row)
+        entries.into_iter().flatten().map(|(_, row)| unpack(row))
     }
 }

@@ -1,4 +1,4 @@
-//! A compact form of the values in an index key.
+//! A compact form of the values in an index key or a key lock.
 //!
 //! Every replica has a key for each row in each index, so keys can take more memory than the rows.
 //! Most keys are a single value or a few small integers, such as `(warehouse, district, order)`.
@@ -6,6 +6,7 @@
 
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
+use alloc::vec::Vec;
 use core::cmp::Ordering;
 use shardlab_sql_value::Value;
 
@@ -58,6 +59,11 @@ impl KeyValues {
         })
     }
 
+    pub(super) fn to_vec(&self) -> Vec<Value> {
+        self.iter().map(Cow::into_owned).collect()
+    }
+
+    #[inline]
     pub(super) fn iter(&self) -> impl Iterator<Item = Cow<'_, Value>> {
         (0..).map_while(|position: usize| match &self.0 {
             Encoding::Single(value) => (position == 0).then_some(Cow::Borrowed(value)),
@@ -71,8 +77,20 @@ impl KeyValues {
 }
 
 impl Ord for KeyValues {
+    /// Most keys are one integer, so that case is short enough to be inlined into a tree's search.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
+        match (&self.0, &other.0) {
+            (Encoding::Single(Value::Integer(left)), Encoding::Single(Value::Integer(right))) => {
+                left.cmp(right)
+            }
+            _ => self.cmp_slow(other),
+        }
+    }
+}
+
+impl KeyValues {
+    fn cmp_slow(&self, other: &Self) -> Ordering {
         use Encoding::{Allocated, Integers, Single};
         match (&self.0, &other.0) {
             (Single(left), Single(right)) => left.cmp(right),
@@ -102,7 +120,6 @@ impl Eq for KeyValues {}
 mod tests {
     use super::*;
     use alloc::vec;
-    use alloc::vec::Vec;
 
     #[test]
     fn all_encodings_are_ordered_like_slices() {

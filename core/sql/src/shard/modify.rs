@@ -23,6 +23,7 @@ use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::executor::{Executor, PhysicalExpr, PhysicalPlan};
+use shardlab_sql_query::storage::RowStorage;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::{MemoryBudget, row_bytes};
 use shardlab_sql_value::{Row, SqlResult, Value};
@@ -61,6 +62,7 @@ impl Modification {
         &self,
         row: &Row,
         context: &TxnContext,
+        storage: RowStorage,
         receipt: &mut Receipt,
         memory: &MemoryBudget,
     ) -> SqlResult<RowWrite> {
@@ -70,7 +72,10 @@ impl Modification {
             Some(positions) => {
                 let new =
                     self.table.updated_row(old, positions, values, &context.settings, memory)?;
-                RowWrite::Put(self.interner.intern(new))
+                RowWrite::Put(match storage {
+                    RowStorage::Shared => self.interner.intern(new),
+                    RowStorage::Packed => new,
+                })
             }
             None => RowWrite::Delete,
         };
@@ -181,7 +186,13 @@ impl ShardStore {
             report_write_progress(context.settings.budget, position)?;
             write.rows.push(RowWriteEntry {
                 row_id: modification.row_id(row),
-                write: modification.apply_to(row, context, &mut receipt, &memory)?,
+                write: modification.apply_to(
+                    row,
+                    context,
+                    self.row_storage,
+                    &mut receipt,
+                    &memory,
+                )?,
             });
         }
         effects.rows_processed += rows.len() as u64;

@@ -6,6 +6,9 @@
 //! changes. An index entry shares the row itself, so no second lookup follows. The trees are
 //! copy-on-write, so Raft snapshots and simulation checkpoints share unchanged rows too.
 //!
+//! The trees hold each row as a `StoredRow`, which may be an encoded tuple. Scans pass it on in that
+//! form, so that the executor can decode only the columns that it needs.
+//!
 //! A table that is divided into ranges of time keeps its rows in one child `TablePartition` for
 //! each range (see `time_partitions`). Methods named `own_*` ignore the children, and those named
 //! `pruned_*` skip the children outside a given range.
@@ -28,7 +31,7 @@ use shardlab_base::BudgetRef;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::report_progress;
 use shardlab_sql_query::storage::chunk::{Chunk, ChunkCache};
-use shardlab_sql_query::storage::row_id;
+use shardlab_sql_query::storage::{RowStorage, StoredRow, row_id};
 use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 use shardlab_storage::{CowTree, OrderedStore};
@@ -59,11 +62,27 @@ struct RowFormats {
 }
 
 impl RowFormats {
+    /// The format of a stored row, unless it is the table's current one.
     #[inline]
-    fn read<'r>(&self, table: &Table, stored: &'r Row) -> Cow<'r, Row> {
-        let Some(oldest) = self.oldest else { return Cow::Borrowed(stored) };
-        let format = self.later.get(&row_id(stored)).map_or(oldest, |(_, format)| *format);
-        table.version.upgrade(stored, format)
+    fn outdated_format(&self, table: &Table, row_id: impl FnOnce() -> i64) -> Option<u32> {
+        let oldest = self.oldest?;
+        let format = self.later.get(&row_id()).map_or(oldest, |(_, format)| *format);
+        (format != table.version.row_format()).then_some(format)
+    }
+
+    /// Gives a stored row the table's current columns. It is decoded only if it lacks them.
+    #[inline]
+    fn read<'r>(&self, table: &Table, stored: &'r StoredRow) -> Cow<'r, StoredRow> {
+        let Some(format) = self.outdated_format(table, || stored.row_id()) else {
+            return Cow::Borrowed(stored);
+        };
+        Cow::Owned(StoredRow::Shared(table.version.upgrade(&stored.unpack(), format).into_owned()))
+    }
+
+    /// Like `read`, for a row that has been decoded already.
+    fn upgrade<'r>(&self, table: &Table, row: &'r Row) -> Cow<'r, Row> {
+        let format = self.outdated_format(table, || row_id(row));
+        format.map_or(Cow::Borrowed(row), |format| table.version.upgrade(row, format))
     }
 
     /// Notes that a row has been replaced by `new`, or deleted.
@@ -93,10 +112,11 @@ pub enum IndexMismatch {
 pub struct TablePartition {
     table: Rc<Table>,
     /// Rows by ID. The ID is also each row's last value.
-    rows: CowTree<i64, Row>,
+    rows: CowTree<i64, StoredRow>,
     formats: RowFormats,
+    storage: RowStorage,
     /// One tree for each entry of `table.indexes`, in the same order.
-    indexes: Vec<CowTree<IndexKey, Row>>,
+    indexes: Vec<CowTree<IndexKey, StoredRow>>,
     /// Holds all rows of a table with time partitions, whose `rows` and `indexes` stay empty.
     pub(super) children: Children,
     /// Columnar copies of the rows, for vectorized scans.
@@ -125,6 +145,14 @@ fn index_key(index: &Index, row: &Row) -> IndexKey {
     IndexKey::new(index.columns.iter().map(|position| &row[*position]), row_id(row))
 }
 
+/// The values of a row that a scan has returned.
+pub(super) fn unpack(row: Cow<'_, StoredRow>) -> Cow<'_, Row> {
+    match row {
+        Cow::Borrowed(stored) => stored.unpack(),
+        Cow::Owned(upgraded) => Cow::Owned(upgraded.unpack().into_owned()),
+    }
+}
+
 /// The size of a row without its ID.
 fn row_bytes(row: &Row) -> u64 {
     row.iter().rev().skip(1).map(Value::size_bytes).sum()
@@ -132,12 +160,13 @@ fn row_bytes(row: &Row) -> u64 {
 
 impl TablePartition {
     /// This shard's part of `table`, with no rows and one empty B-tree per index.
-    pub(super) fn empty(table: Rc<Table>) -> Self {
+    pub(super) fn empty(table: Rc<Table>, storage: RowStorage) -> Self {
         let indexes = table.indexes.iter().map(|_| CowTree::default()).collect();
         Self {
             table,
             rows: CowTree::default(),
             formats: RowFormats::default(),
+            storage,
             indexes,
             children: Children::default(),
             chunks: ChunkCache::default(),
@@ -156,7 +185,10 @@ impl TablePartition {
     }
 
     /// The rows from `row_id` on, in row ID order.
-    pub(super) fn rows_from(&self, row_id: i64) -> impl Iterator<Item = (&i64, Cow<'_, Row>)> {
+    pub(super) fn rows_from(
+        &self,
+        row_id: i64,
+    ) -> impl Iterator<Item = (&i64, Cow<'_, StoredRow>)> {
         self.pruned_rows_from(ALL_PARTITIONS, row_id)
     }
 
@@ -164,27 +196,30 @@ impl TablePartition {
         &self,
         time_range: Range<i64>,
         row_id: i64,
-    ) -> impl Iterator<Item = (&i64, Cow<'_, Row>)> {
+    ) -> impl Iterator<Item = (&i64, Cow<'_, StoredRow>)> {
         self.own_rows_from(row_id).chain(self.children.rows_from(time_range, row_id))
     }
 
-    pub(super) fn own_rows_from(&self, row_id: i64) -> impl Iterator<Item = (&i64, Cow<'_, Row>)> {
+    pub(super) fn own_rows_from(
+        &self,
+        row_id: i64,
+    ) -> impl Iterator<Item = (&i64, Cow<'_, StoredRow>)> {
         self.rows.iter_from(Bound::Included(&row_id)).map(|(row_id, row)| (row_id, self.read(row)))
     }
 
     /// A stored row with the table's current columns.
     #[inline]
-    fn read<'r>(&self, stored: &'r Row) -> Cow<'r, Row> {
+    fn read<'r>(&self, stored: &'r StoredRow) -> Cow<'r, StoredRow> {
         self.formats.read(&self.table, stored)
     }
 
     pub(super) fn row(&self, row_id: i64) -> Option<Cow<'_, Row>> {
-        let own = self.rows.get(&row_id).map(|(_, row)| self.read(row));
+        let own = self.rows.get(&row_id).map(|(_, row)| unpack(self.read(row)));
         own.or_else(|| self.children.all().rev().find_map(|child| child.row(row_id)))
     }
 
     /// A row with the columns that the table had when the row was written.
-    pub(super) fn stored_row(&self, row_id: i64) -> Option<&Row> {
+    pub(super) fn stored_row(&self, row_id: i64) -> Option<&StoredRow> {
         let own = self.rows.get(&row_id).map(|(_, row)| row);
         own.or_else(|| self.children.all().rev().find_map(|child| child.stored_row(row_id)))
     }
@@ -200,7 +235,7 @@ impl TablePartition {
 
     /// Iterates in row ID order.
     pub fn rows(&self) -> impl Iterator<Item = Cow<'_, Row>> {
-        self.rows_from(i64::MIN).map(|(_, row)| row)
+        self.rows_from(i64::MIN).map(|(_, row)| unpack(row))
     }
 
     #[must_use]
@@ -241,9 +276,9 @@ impl TablePartition {
             let mut rows = CowTree::default();
             if index.state.is_public() {
                 for (_, stored) in self.rows.iter_from(Bound::Unbounded) {
-                    let row = self.formats.read(&table, stored);
+                    let row = unpack(self.formats.read(&table, stored));
                     if index.includes_row(&row) {
-                        rows.put((index_key(index, &row), Rc::clone(stored)));
+                        rows.put((index_key(index, &row), stored.clone()));
                     }
                 }
             }
@@ -263,7 +298,7 @@ impl TablePartition {
         prefix: &'p [Value],
         low: Option<&Value>,
         high: Option<&'p Value>,
-    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, Row>)> + use<'p>> {
+    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, StoredRow>)> + use<'p>> {
         self.pruned_index_range(ALL_PARTITIONS, index, prefix, low, high)
     }
 
@@ -276,12 +311,11 @@ impl TablePartition {
         prefix: &'p [Value],
         low: Option<&Value>,
         high: Option<&'p Value>,
-    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, Row>)> + use<'p>> {
-        let children = self
-            .children
-            .range(time_range)
-            .map(|child| child.own_index_range(index, prefix, low, high));
-        let children = children.collect::<SqlResult<Vec<_>>>()?;
+    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, StoredRow>)> + use<'p>> {
+        let mut children = Vec::new();
+        for child in self.children.range(time_range) {
+            children.push(child.own_index_range(index, prefix, low, high)?);
+        }
         Ok(self.own_index_range(index, prefix, low, high)?.chain(children.into_iter().flatten()))
     }
 
@@ -291,7 +325,7 @@ impl TablePartition {
         prefix: &'p [Value],
         low: Option<&Value>,
         high: Option<&'p Value>,
-    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, Row>)> + use<'p>> {
+    ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, Cow<'p, StoredRow>)> + use<'p>> {
         let Some(rows) = self.indexes.get(index) else {
             return Err(SqlError::new(
                 SqlState::InternalError,
@@ -299,37 +333,38 @@ impl TablePartition {
             ));
         };
         let start_key = IndexKey::new(prefix.iter().chain(low), i64::MIN);
-        let entries =
-            rows.iter_from(Bound::Included(&start_key)).map(|(key, row)| (key, self.read(row)));
-        Ok(entries.take_while(move |(key, _)| {
+        let entries = rows.iter_from(Bound::Included(&start_key)).take_while(move |(key, _)| {
             let mut values = key.values.iter();
             let has_prefix =
                 prefix.iter().all(|expected| values.next().as_deref() == Some(expected));
             has_prefix && high.is_none_or(|high| values.next().is_some_and(|value| *value <= *high))
-        }))
+        });
+        Ok(entries.map(|(key, row)| (key, self.read(row))))
     }
 
     /// Inserts, updates or deletes a row without checking constraints, and returns the old version.
     pub(super) fn replace(&mut self, row_id: i64, new: Option<&Row>) -> Option<Row> {
         if self.table.time_partitions.is_some() {
-            let old = self.children.replace(&self.table, row_id, new);
+            let old = self.children.replace(&self.table, self.storage, row_id, new);
             self.bytes = self.children.all().map(|child| child.bytes).sum();
             return old;
         }
         self.chunks.invalidate(row_id);
-        let old = match new {
-            Some(row) => self.rows.put((row_id, Rc::clone(row))),
+        let stored = new.map(|row| StoredRow::new(row, self.storage));
+        let old = match &stored {
+            Some(stored) => self.rows.put((row_id, stored.clone())),
             None => self.rows.delete(&row_id),
         };
-        let old = old.map(|(_, row)| row);
+        let old = old.map(|(_, stored)| stored.unpack().into_owned());
         self.bytes = self.bytes + new.map_or(0, row_bytes) - old.as_ref().map_or(0, row_bytes);
-        let old = old.map(|stored| self.read(&stored).into_owned());
+        let old = old.map(|row| self.formats.upgrade(&self.table, &row).into_owned());
         self.formats.record(&self.table, row_id, new);
         for (index, entries) in self.table.indexes.iter().zip(&mut self.indexes) {
             let new = new.filter(|row| index.includes_row(row));
             // If the new entry has overwritten one, the key is unchanged and the old entry is gone.
-            let overwritten =
-                new.and_then(|new| entries.put((index_key(index, new), Rc::clone(new))));
+            let overwritten = new
+                .zip(stored.as_ref())
+                .and_then(|(new, stored)| entries.put((index_key(index, new), stored.clone())));
             if let (Some(old), None) = (&old, overwritten)
                 && index.includes_row(old)
             {
@@ -359,10 +394,10 @@ impl TablePartition {
             return child.add_to_new_indexes(row_id);
         }
         let Some((_, stored)) = self.rows.get(&row_id) else { return };
-        let row = self.formats.read(&self.table, stored);
+        let row = unpack(self.formats.read(&self.table, stored));
         for (index, entries) in self.table.indexes.iter().zip(&mut self.indexes) {
             if !index.state.is_public() && index.includes_row(&row) {
-                entries.put((index_key(index, &row), Rc::clone(stored)));
+                entries.put((index_key(index, &row), stored.clone()));
             }
         }
     }
@@ -371,22 +406,24 @@ impl TablePartition {
     #[must_use]
     pub fn index_mismatch(&self, position: usize) -> Option<IndexMismatch> {
         let (index, entries) = (&self.table.indexes[position], &self.indexes[position]);
-        let included = || self.own_rows_from(i64::MIN).filter(|(_, row)| index.includes_row(row));
+        let rows = || self.own_rows_from(i64::MIN).map(|(_, row)| unpack(row));
+        let included = || rows().filter(|row| index.includes_row(row));
         let mut matched = 0;
-        for (_, row) in included() {
+        for row in included() {
             let Some((_, stored)) = entries.get(&index_key(index, &row)) else {
                 return Some(IndexMismatch::Missing { row: row.into_owned() });
             };
-            if self.read(stored) != row {
-                return Some(IndexMismatch::Stale { row: row.into_owned(), entry: stored.clone() });
+            if unpack(self.read(stored)) != row {
+                let entry = stored.unpack().into_owned();
+                return Some(IndexMismatch::Stale { row: row.into_owned(), entry });
             }
             matched += 1;
         }
         if matched < entries.len() {
-            let keys: BTreeSet<_> = included().map(|(_, row)| index_key(index, &row)).collect();
+            let keys: BTreeSet<_> = included().map(|row| index_key(index, &row)).collect();
             let (_, entry) =
                 entries.iter_from(Bound::Unbounded).find(|(key, _)| !keys.contains(key))?;
-            return Some(IndexMismatch::Orphaned { entry: entry.clone() });
+            return Some(IndexMismatch::Orphaned { entry: entry.unpack().into_owned() });
         }
         self.children.all().find_map(|child| child.index_mismatch(position))
     }

@@ -21,7 +21,9 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::executor::{PhysicalExpr, RowFlow};
-use shardlab_sql_query::storage::{Chunk, RowSource, RowVisitor, ScanRole, TableScan, row_id};
+use shardlab_sql_query::storage::{
+    Chunk, RowSource, RowStorage, RowVisitor, ScanRole, StoredRow, TableScan,
+};
 use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::{Row, SqlResult, Value};
 
@@ -39,7 +41,9 @@ pub(super) struct Overlay {
 
 impl Overlay {
     pub(super) fn new(table: &Rc<Table>) -> Self {
-        Self { hidden_row_ids: BTreeSet::new(), partition: TablePartition::empty(Rc::clone(table)) }
+        // The intents and the version history hold these rows anyway.
+        let partition = TablePartition::empty(Rc::clone(table), RowStorage::Shared);
+        Self { hidden_row_ids: BTreeSet::new(), partition }
     }
 
     /// Replaces the base row with this ID by `row`, or hides it if `row` is `None`.
@@ -144,13 +148,13 @@ impl RowSource for ReadView<'_> {
 
 /// Visits both inputs in key order, skipping hidden base rows.
 fn merge_scan<'r, K: Ord + 'r>(
-    base: impl Iterator<Item = (&'r K, Cow<'r, Row>)>,
-    overlaid: impl Iterator<Item = (&'r K, Cow<'r, Row>)>,
+    base: impl Iterator<Item = (&'r K, Cow<'r, StoredRow>)>,
+    overlaid: impl Iterator<Item = (&'r K, Cow<'r, StoredRow>)>,
     hidden: &BTreeSet<i64>,
     visit: RowVisitor<'_>,
 ) -> SqlResult<RowFlow> {
     let mut overlaid = overlaid.peekable();
-    for (key, row) in base.filter(|(_, row)| !hidden.contains(&row_id(row))) {
+    for (key, row) in base.filter(|(_, row)| !hidden.contains(&row.row_id())) {
         while let Some((_, overlay_row)) = overlaid.next_if(|(overlay_key, _)| *overlay_key < key) {
             if visit(&overlay_row)? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
@@ -173,7 +177,7 @@ impl TableReadView<'_> {
     pub(super) fn look_up(&self, index: usize, key: &[Value]) -> SqlResult<Vec<Row>> {
         let mut found = Vec::new();
         self.scan_index(index, key, /* low */ None, /* high */ None, &mut |row| {
-            found.push(Rc::clone(row));
+            found.push(row.unpack().into_owned());
             Ok(RowFlow::Continue)
         })?;
         Ok(found)

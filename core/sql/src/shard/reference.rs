@@ -6,14 +6,16 @@ use super::ShardStore;
 use super::intents::LatestWrite;
 use super::partition::report_write_progress;
 use super::store::unknown_table;
+use alloc::borrow::Cow;
 use shardlab_base::BudgetRef;
+use shardlab_sql_query::storage::StoredRow;
 use shardlab_sql_value::{Row, SqlResult};
 
 /// A row before and after a write.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct RowImages<'r> {
     /// `None` for an insert.
-    pub before: Option<&'r Row>,
+    pub before: Option<Cow<'r, Row>>,
     /// `None` for a delete.
     pub after: Option<&'r Row>,
 }
@@ -48,7 +50,9 @@ impl ShardStore {
         let writes = self.state.active.values().flat_map(move |txn| txn.writes(table));
         let partition = self.partition(table);
         writes.map(move |LatestWrite { row_id, write }| RowImages {
-            before: partition.and_then(|partition| partition.stored_row(row_id)),
+            before: partition
+                .and_then(|partition| partition.stored_row(row_id))
+                .map(StoredRow::unpack),
             after: write.row(),
         })
     }

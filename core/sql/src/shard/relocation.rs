@@ -21,7 +21,7 @@ use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_sql_query::catalog::{Index, Table};
 use shardlab_sql_query::executor::RowFlow;
-use shardlab_sql_query::storage::{ShardSet, TableScan, row_id};
+use shardlab_sql_query::storage::{ShardSet, TableScan};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlResult};
 
@@ -172,12 +172,13 @@ impl ShardStore {
         self.with_table(context, &page.table, context.snapshot, |view| {
             view.scan_from(page.from_row_id, &mut |row| {
                 if scanned == page.max_rows {
-                    next_row_id = Some(row_id(row));
+                    next_row_id = Some(row.row_id());
                     return Ok(RowFlow::Stop);
                 }
                 scanned += 1;
-                if relocation.is_none_or(|relocation| relocation.needs_copy(row)) {
-                    rows.push(Rc::clone(row));
+                let row = row.unpack();
+                if relocation.is_none_or(|relocation| relocation.needs_copy(&row)) {
+                    rows.push(row.into_owned());
                 }
                 Ok(RowFlow::Continue)
             })
@@ -204,7 +205,7 @@ impl ShardStore {
         {
             self.with_table(context, &relocation.source.name, context.snapshot, |view| {
                 view.scan(&mut |row| {
-                    for copy in relocation.copies(row) {
+                    for copy in relocation.copies(&row.unpack()) {
                         let checksum =
                             copy_checksum(&relocation.target.name, copy.shard, &copy.row);
                         sum = sum.wrapping_add(checksum);

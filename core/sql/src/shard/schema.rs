@@ -297,7 +297,7 @@ impl ShardStore {
         if table.version.number == 1 {
             self.history.remove(table.name.as_str());
         }
-        let empty = || Rc::new(TablePartition::empty(Rc::clone(table)));
+        let empty = || Rc::new(TablePartition::empty(Rc::clone(table), self.row_storage));
         let partition = self.partitions.entry(table.name.as_str().into()).or_insert_with(empty);
         for txn in self.state.active.values_mut() {
             txn.follow_definition(table, partition.table().version.number);

@@ -25,6 +25,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use shardlab_base::hash::StableHasher;
 use shardlab_mvcc::{LockTable, VersionHistory};
+use shardlab_sql_query::storage::RowStorage;
 use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
@@ -38,6 +39,7 @@ pub struct ShardStore {
     pub(super) partitions: BTreeMap<Rc<str>, Rc<TablePartition>>,
     pub(super) history: BTreeMap<Rc<str>, Rc<TableHistory>>,
     pub(super) state: TxnState,
+    pub(super) row_storage: RowStorage,
     /// Disables vectorized execution, for differential tests.
     pub row_at_a_time: bool,
 }
@@ -102,6 +104,12 @@ impl TxnState {
 }
 
 impl ShardStore {
+    /// An empty store that packs its rows into tuples. The default store shares them with the
+    /// commands that wrote them instead, which suits the replicas of a simulated shard.
+    pub(crate) fn packed() -> Self {
+        Self { row_storage: RowStorage::Packed, ..Self::default() }
+    }
+
     #[must_use]
     pub fn partition(&self, table: &str) -> Option<&TablePartition> {
         self.partitions.get(table).map(Rc::as_ref)

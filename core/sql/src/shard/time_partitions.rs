@@ -15,6 +15,7 @@ use alloc::rc::Rc;
 use core::ops::Range;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr};
+use shardlab_sql_query::storage::{RowStorage, StoredRow};
 use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::Row;
 
@@ -56,7 +57,7 @@ impl Children {
         &self,
         range: Range<i64>,
         row_id: i64,
-    ) -> impl Iterator<Item = (&i64, Cow<'_, Row>)> {
+    ) -> impl Iterator<Item = (&i64, Cow<'_, StoredRow>)> {
         // A k-way merge: by row ID, each partition's next row and an iterator over its others.
         let mut heads = BTreeMap::new();
         for mut rest in self.range(range).map(|child| child.own_rows_from(row_id)) {
@@ -74,10 +75,16 @@ impl Children {
     }
 
     /// Writes or deletes a row, which may change partitions, and returns its old version.
-    pub(super) fn replace(&mut self, table: &Table, row_id: i64, new: Option<&Row>) -> Option<Row> {
+    pub(super) fn replace(
+        &mut self,
+        table: &Table,
+        storage: RowStorage,
+        row_id: i64,
+        new: Option<&Row>,
+    ) -> Option<Row> {
         let old = self.holder_mut(row_id).and_then(|child| child.replace(row_id, None));
         if let Some(start) = new.and_then(|row| table.time_partitions?.partition_of(row)) {
-            let empty = || Rc::new(TablePartition::empty(child_schema(table)));
+            let empty = || Rc::new(TablePartition::empty(child_schema(table), storage));
             Rc::make_mut(self.0.entry(start).or_insert_with(empty)).replace(row_id, new);
         }
         old

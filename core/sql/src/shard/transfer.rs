@@ -254,6 +254,7 @@ impl ShardStore {
                     table.next_row_id = Some(*id);
                     return None;
                 }
+                let row = row.unpack();
                 bytes += row_bytes(&row);
                 table.sent_items += 1;
                 step.batch.rows.push(CopiedRow { table: Rc::clone(name), row: row.into_owned() });
@@ -329,7 +330,7 @@ impl ShardStore {
     /// complete. Its backfill records no changes, and will not repeat the pages that it has
     /// already indexed at the source.
     fn ingest_definition(&mut self, table: &Rc<Table>) {
-        let empty = || Rc::new(TablePartition::empty(Rc::clone(table)));
+        let empty = || Rc::new(TablePartition::empty(Rc::clone(table), self.row_storage));
         let partition = self.partitions.entry(table.name.as_str().into()).or_insert_with(empty);
         let partition = Rc::make_mut(partition);
         let needs_backfill = table.indexes.iter().any(|index| {

@@ -1,7 +1,7 @@
 //! Requests from gateways to shards, their responses, and their simulated sizes. The crate root
 //! defines the terms.
 
-use super::{Hold, Modification, Relocation, SchemaOp};
+use super::{Hold, KeyValues, Modification, Relocation, SchemaOp};
 use crate::metadata::Lease;
 use crate::txn::{Outcome, Timestamp, TxnId, TxnRef};
 use alloc::borrow::Cow;
@@ -110,7 +110,7 @@ pub enum LockTarget {
     },
     /// A key of the unique index with this `Index::id`.
     Key {
-        key: Vec<Value>,
+        key: KeyValues,
         index_id: u32,
         table: Rc<str>,
     },

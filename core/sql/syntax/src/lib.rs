@@ -135,7 +135,7 @@ struct Parser<'t> {
     parameters: Option<parameter::Parameters>,
 }
 
-/// Keywords that must be quoted to serve as identifiers.
+/// Keywords that must be quoted to serve as identifiers, in alphabetical order.
 pub const RESERVED_KEYWORDS: [&str; 56] = [
     "all",
     "and",
@@ -382,7 +382,8 @@ impl<'t> Parser<'t> {
     }
 
     fn is_any_keyword_at(&self, offset: usize, keywords: &[&str]) -> bool {
-        keywords.iter().any(|keyword| self.is_keyword_at(offset, keyword))
+        let word = self.nth_word(offset);
+        keywords.iter().any(|keyword| word.eq_ignore_ascii_case(keyword))
     }
 
     /// Consumes and returns whichever of `keywords` is next.
@@ -432,7 +433,8 @@ impl<'t> Parser<'t> {
     }
 
     fn is_reserved(word: &str) -> bool {
-        RESERVED_KEYWORDS.iter().any(|keyword| keyword.eq_ignore_ascii_case(word))
+        let lowercase = word.bytes().map(|byte| byte.to_ascii_lowercase());
+        RESERVED_KEYWORDS.binary_search_by(|keyword| keyword.bytes().cmp(lowercase.clone())).is_ok()
     }
 
     /// Whether the next word is one of `RESERVED_KEYWORDS` that PostgreSQL does allow as a name.

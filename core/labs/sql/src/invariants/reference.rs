@@ -276,7 +276,7 @@ impl Reference {
             }
             let mut expected = Images::new(latest);
             for RowImages { before, after } in self.cluster.shards()[0].intents(name) {
-                expected.add(before, after, versions.table.version.number);
+                expected.add(before.as_deref(), after, versions.table.version.number);
             }
             check_same_rows(without_ids(&actual.written), without_ids(&expected.written))
                 .map_err(|difference| format!("the commit wrote {difference} to {name}"))?;

@@ -289,7 +289,7 @@ impl<'c> Binder<'c> {
         for (position, (name, data_type)) in types.chain([("rowid", Type::BigInt)]).enumerate() {
             // `first_column_id` tells apart several scans of the same table.
             let source = Some(ColumnSource { table: Rc::clone(table), position, first_column_id });
-            let name = format!("{}.{name}", table.name);
+            let name = [&table.name, ".", name].concat();
             self.memory.charge(column_bytes(&name))?;
             columns.push(self.add_column(ColumnInfo { name, data_type: Some(data_type), source }));
         }

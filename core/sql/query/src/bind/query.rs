@@ -17,7 +17,7 @@ use super::{
 };
 use crate::plan::size::{column_bytes, plan_bytes};
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, PlanExpr, SortKey};
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_syntax::ast::{self, OrderByExpr, Query, QueryTerm, SetKind, SetOperator};
@@ -173,7 +173,7 @@ impl Binder<'_> {
         }
 
         let output_names: Vec<String> =
-            (1..=width).map(|number| format!("column{number}")).collect();
+            (1..=width).map(|number| ["column", &number.to_string()].concat()).collect();
         let info = output_names.iter().zip(types).map(|(name, data_type)| ColumnInfo {
             name: name.clone(),
             data_type,

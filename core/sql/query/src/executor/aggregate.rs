@@ -18,6 +18,7 @@ use super::{
     Executor, KeyInterner, PhysicalExpr, PhysicalPlan, RowBlock, RowFlow, RowRef, RowSink,
 };
 use crate::plan::{Aggregate, OrderKey};
+use crate::storage::ColumnMask;
 use alloc::vec::Vec;
 use shardlab_sql_value::memory::{MemoryBudget, ROW_BYTES, VALUE_BYTES, values_bytes};
 use shardlab_sql_value::{SqlResult, Value};
@@ -201,7 +202,13 @@ impl Executor<'_> {
     fn aggregate_rows(&self, aggregate: &HashAggregate) -> SqlResult<GroupStates> {
         let (mut groups, mut keys) = (GroupStates::new(aggregate), KeyInterner::default());
         let mut key = Vec::with_capacity(aggregate.keys.len());
-        self.execute(&aggregate.input, &mut |row| {
+        let needed = if aggregate.mode == AggregateMode::Final {
+            ColumnMask::ALL
+        } else {
+            let call_exprs = aggregate.calls.iter().flat_map(PhysicalAggregate::exprs);
+            ColumnMask::NONE.with_exprs(aggregate.keys.iter().chain(call_exprs))
+        };
+        self.execute_for_columns(&aggregate.input, needed, &mut |row| {
             // Find the row's group. In the final phase, the keys are the row's leading values.
             // `state_offset` is the position in `groups.states` of that group's first accumulator.
             let mut state_offset = 0;

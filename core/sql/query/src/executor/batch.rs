@@ -19,7 +19,7 @@ use super::{
     ColumnSlot, Executor, HashAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, SubPlan,
 };
 use crate::plan::Expr;
-use crate::storage::{AccessPath, Chunk};
+use crate::storage::{AccessPath, Chunk, ColumnMask, StoredRow};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -56,7 +56,7 @@ impl ChunkSelection<'_> {
         let row_index = self.row_index(pos);
         match self.chunk.column(column) {
             Some(vector) => vector.value(row_index),
-            None => self.chunk.rows.get(row_index).map_or(Value::Null, |row| row[column].clone()),
+            None => self.chunk.rows.get(row_index).map_or(Value::Null, |row| row.value(column)),
         }
     }
 }
@@ -82,7 +82,7 @@ pub(super) fn positions_except(items: &[u32], excluded: u32) -> Vec<u32> {
 
 impl<'b> Batch<'b> {
     pub(super) fn from_chunk(chunk: &'b Chunk) -> Self {
-        let width = chunk.rows.first().map_or(0, |row| row.len());
+        let width = chunk.rows.first().map_or(0, StoredRow::width);
         Self {
             inputs: vec![ChunkSelection { chunk, selection: None, width }],
             len: chunk.rows.len(),
@@ -95,14 +95,31 @@ impl<'b> Batch<'b> {
 
     /// Borrows a row, or assembles it in `scratch`. Only required columns are guaranteed to be set.
     pub(super) fn row<'r>(&'r self, pos: usize, scratch: &'r mut Vec<Value>) -> RowRef<'r> {
+        self.partial_row(pos, ColumnMask::ALL, scratch)
+    }
+
+    /// Like `row`, but the columns that are not `needed` may be NULL.
+    pub(super) fn partial_row<'r>(
+        &'r self,
+        pos: usize,
+        needed: ColumnMask,
+        scratch: &'r mut Vec<Value>,
+    ) -> RowRef<'r> {
         if let [input] = &self.inputs[..]
             && let Some(row) = input.chunk.rows.get(input.row_index(pos))
         {
-            return RowRef::shared(row);
+            return row.read(needed, scratch);
         }
         scratch.clear();
         for input in &self.inputs {
-            scratch.extend((0..input.width).map(|column| input.value(column, pos)));
+            let offset = scratch.len();
+            scratch.extend((0..input.width).map(|column| {
+                if needed.contains(offset + column) {
+                    input.value(column, pos)
+                } else {
+                    Value::Null
+                }
+            }));
         }
         RowRef::transient(scratch)
     }
@@ -163,19 +180,40 @@ pub(super) fn has_correlated_subquery(expr: &PhysicalExpr) -> bool {
     found
 }
 
-/// Collects the input columns that `expr` reads, directly or from within a correlated subquery.
-pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
-    let referenced = match (expr, expr.subquery()) {
-        (Expr::Column(ColumnSlot::Local(pos)), _) => core::slice::from_ref(pos),
-        (_, Some(SubPlan::Correlated { outer_columns, .. })) => outer_columns,
-        _ => &[],
-    };
-    for pos in referenced {
-        if !columns.contains(pos) {
-            columns.push(*pos);
+/// Visits the input columns that `expr` reads, directly or from within a correlated subquery.
+fn for_each_column(expr: &PhysicalExpr, visit: &mut dyn FnMut(usize)) {
+    match (expr, expr.subquery()) {
+        (Expr::Column(ColumnSlot::Local(pos)), _) => return visit(*pos),
+        (_, Some(SubPlan::Correlated { outer_columns, .. })) => {
+            outer_columns.iter().for_each(|pos| visit(*pos));
         }
+        _ => {}
     }
-    expr.for_each_child(&mut |child| collect_columns(child, columns));
+    expr.for_each_child(&mut |child| for_each_column(child, visit));
+}
+
+/// Adds the input columns that `expr` reads to `columns`, unless they are there already.
+pub(super) fn collect_columns(expr: &PhysicalExpr, columns: &mut Vec<usize>) {
+    for_each_column(expr, &mut |pos| {
+        if !columns.contains(&pos) {
+            columns.push(pos);
+        }
+    });
+}
+
+impl ColumnMask {
+    /// Adds the input columns that `exprs` read.
+    pub(super) fn with_exprs<'e>(
+        mut self,
+        exprs: impl IntoIterator<Item = &'e PhysicalExpr>,
+    ) -> Self {
+        if self != Self::ALL {
+            for expr in exprs {
+                for_each_column(expr, &mut |pos| self = self.with(pos));
+            }
+        }
+        self
+    }
 }
 
 /// The columns in `required`, and those that `exprs` read.

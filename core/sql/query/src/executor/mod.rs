@@ -64,7 +64,7 @@ pub use stage_output::{RowBlock, StageOutput};
 pub use window::PhysicalWindow;
 
 use crate::plan::Expr;
-use crate::storage::{AccessPath, RowSource, ScanRole};
+use crate::storage::{AccessPath, ColumnMask, RowSource, ScanRole};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -411,21 +411,32 @@ impl<'r> Executor<'r> {
 
     /// Pushes the rows of `plan` into `sink`. Returns `Stop` if the sink has asked to stop.
     pub fn execute(&self, plan: &PhysicalPlan, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
+        self.execute_for_columns(plan, ColumnMask::ALL, sink)
+    }
+
+    /// Like `execute`, for a sink that reads only the `needed` columns. The operators that emit
+    /// stored rows then need not decode the other columns, and may leave them NULL.
+    fn execute_for_columns(
+        &self,
+        plan: &PhysicalPlan,
+        needed: ColumnMask,
+        sink: &mut RowSink<'_>,
+    ) -> SqlResult<RowFlow> {
         match plan {
             PhysicalPlan::Values(rows) => self.emit_values(rows, sink),
             PhysicalPlan::Scan(table, access, role) => {
-                self.scan(table, access, *role, /* conditions */ &[], sink)
+                self.scan(table, access, *role, /* conditions */ &[], needed, sink)
             }
             PhysicalPlan::StageOutput(stage) => self.emit_stage_output(*stage, sink),
             PhysicalPlan::Filter(input, conditions) => {
                 // Use the table's columnar chunks if the filter can be vectorized.
                 if let Some(chunks) = self.filterable_chunks(input, conditions) {
-                    return self.filter_chunks(chunks, conditions, sink);
+                    return self.filter_chunks(chunks, conditions, needed, sink);
                 }
-                self.filter_rows(input, conditions, sink)
+                self.filter_rows(input, conditions, needed, sink)
             }
             PhysicalPlan::Project(input, exprs) => self.project(input, exprs, sink),
-            PhysicalPlan::Probe(probe) => self.probe(probe, sink),
+            PhysicalPlan::Probe(probe) => self.probe(probe, needed, sink),
             PhysicalPlan::Join(join) => self.join(join, sink),
             PhysicalPlan::Aggregate(aggregate) => self.execute_aggregate(aggregate, sink),
             PhysicalPlan::Window(input, windows) => self.execute_windows(input, windows, sink),
@@ -496,7 +507,7 @@ impl<'r> Executor<'r> {
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let mut projected = Vec::with_capacity(exprs.len());
-        self.execute(input, &mut |row| {
+        self.execute_for_columns(input, ColumnMask::NONE.with_exprs(exprs), &mut |row| {
             projected.clear();
             for expr in exprs {
                 projected.push(self.evaluate(expr, row.values)?);
@@ -560,16 +571,18 @@ impl<'r> Executor<'r> {
         &self,
         input: &PhysicalPlan,
         conditions: &[PhysicalExpr],
+        needed: ColumnMask,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
+        let needed = needed.with_exprs(conditions);
         let mut filter = |row: RowRef<'_>| {
             if self.satisfies(conditions, row.values)? { sink(row) } else { Ok(RowFlow::Continue) }
         };
         match input {
             PhysicalPlan::Scan(table, access, role) => {
-                self.scan(table, access, *role, conditions, &mut filter)
+                self.scan(table, access, *role, conditions, needed, &mut filter)
             }
-            _ => self.execute(input, &mut filter),
+            _ => self.execute_for_columns(input, needed, &mut filter),
         }
     }
 

@@ -17,7 +17,7 @@ use super::{
     RowSink,
 };
 use crate::plan::Expr;
-use crate::storage::{AccessPath, Chunk};
+use crate::storage::{AccessPath, Chunk, ColumnMask};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -108,6 +108,7 @@ impl Executor<'_> {
     pub(super) fn probe(
         &self,
         probe: &Rc<SubqueryProbe>,
+        needed: ColumnMask,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         // The resource meter also caches the hash tables.
@@ -129,6 +130,7 @@ impl Executor<'_> {
             }
         };
         let chunks = self.full_scan_chunks(&probe.input).unwrap_or_default();
+        let mut buffer = Vec::new();
         while next_match != NO_ENTRY {
             self.charge_rows(1)?;
             // Release the borrow before emitting: the sink may build another table.
@@ -146,7 +148,7 @@ impl Executor<'_> {
                     let row = &chunks[chunk as usize].rows[position as usize];
                     next_match = index.next_in_chain[row_index];
                     drop(guard);
-                    sink(RowRef::shared(row))?
+                    sink(row.read(needed, &mut buffer))?
                 }
             };
             if flow == RowFlow::Stop {

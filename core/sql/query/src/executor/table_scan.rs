@@ -3,8 +3,10 @@
 //!
 //! Each row that is read counts against the work limit (see the parent module).
 
-use super::{Executor, KeyInterner, PhysicalExpr, RowFlow, RowRef, RowSink, ScannedRow};
-use crate::storage::{AccessPath, IndexRange, RowVisitor, ScanRole, TableScan};
+use super::{Executor, KeyInterner, PhysicalExpr, RowFlow, RowSink, ScannedRow};
+use crate::storage::{
+    AccessPath, ColumnMask, IndexRange, RowVisitor, ScanRole, StoredRow, TableScan,
+};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -19,6 +21,7 @@ impl Executor<'_> {
         access: &AccessPath,
         role: ScanRole,
         conditions: &[PhysicalExpr],
+        needed: ColumnMask,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let opened = self.store.and_then(|store| store.open_table(table, role, conditions));
@@ -31,12 +34,14 @@ impl Executor<'_> {
         // Opening a time partition costs as much as reading a row.
         self.charge_rows(opened.time_partition_count())?;
         let log = self.meter.scan_log.as_ref().map(|log| (log, Rc::<str>::from(table)));
-        let mut emit = |row: &Row| {
+        let mut buffer = Vec::new();
+        let mut emit = |row: &StoredRow| {
             self.charge_rows(1)?;
             if let Some((log, table)) = &log {
-                log.borrow_mut().push(ScannedRow { table: Rc::clone(table), row: Rc::clone(row) });
+                let row = row.unpack().into_owned();
+                log.borrow_mut().push(ScannedRow { table: Rc::clone(table), row });
             }
-            sink(RowRef::shared(row))
+            sink(row.read(needed, &mut buffer))
         };
         match access {
             AccessPath::FullScan => opened.scan(&mut emit),

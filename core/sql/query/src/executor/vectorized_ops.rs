@@ -19,10 +19,10 @@ use super::sort::TopK;
 use super::vectorized_expr::TRUE;
 use super::{
     AggregateMode, Executor, HashAggregate, PhysicalAggregate, PhysicalExpr, PhysicalPlan, RowFlow,
-    RowRef, RowSink, SortColumn,
+    RowSink, SortColumn,
 };
 use crate::plan::{Aggregate, Expr};
-use crate::storage::Chunk;
+use crate::storage::{Chunk, ColumnMask};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_value::{Decimal, SqlResult};
@@ -176,9 +176,9 @@ impl Executor<'_> {
         let states = &mut groups.states[call_index..];
         // These calls need more than the argument's non-NULL values, so they go row by row.
         if call.distinct || call.function == Aggregate::First || call.function.is_buffered() {
-            let mut scratch = Vec::new();
+            let (needed, mut scratch) = (ColumnMask::NONE.with_exprs(call.exprs()), Vec::new());
             for (pos, state_offset) in state_offsets.iter().enumerate() {
-                let row = batch.row(pos, &mut scratch).values;
+                let row = batch.partial_row(pos, needed, &mut scratch).values;
                 let state_offset = *state_offset as usize;
                 self.accumulate(
                     call,
@@ -289,8 +289,10 @@ impl Executor<'_> {
         &self,
         chunks: &[Rc<Chunk>],
         conditions: &[PhysicalExpr],
+        needed: ColumnMask,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
+        let mut buffer = Vec::new();
         for chunk in chunks {
             let rows = &chunk.rows;
             let mut filtered = None;
@@ -300,11 +302,11 @@ impl Executor<'_> {
             });
             let Some(batch) = filtered else {
                 // Retry row by row: the consumer may stop before the row that caused the error.
+                let needed = needed.with_exprs(conditions);
                 for row in rows.iter() {
                     self.charge_rows(1)?;
-                    if self.satisfies(conditions, row)?
-                        && sink(RowRef::shared(row))? == RowFlow::Stop
-                    {
+                    let row = row.read(needed, &mut buffer);
+                    if self.satisfies(conditions, row.values)? && sink(row)? == RowFlow::Stop {
                         return Ok(RowFlow::Stop);
                     }
                 }
@@ -316,7 +318,7 @@ impl Executor<'_> {
                 let row_index = batch.inputs[0].row_index(pos);
                 self.charge_rows(row_index + 1 - charged)?;
                 charged = row_index + 1;
-                if sink(RowRef::shared(&rows[row_index]))? == RowFlow::Stop {
+                if sink(rows[row_index].read(needed, &mut buffer))? == RowFlow::Stop {
                     return Ok(RowFlow::Stop);
                 }
             }

@@ -2,14 +2,14 @@
 //! expression reads and those that an operator must deliver.
 
 use super::{ColumnId, LogicalPlan, PlanExpr};
-use alloc::vec::Vec;
+use smallvec::SmallVec;
 
 const WORD_BITS: u32 = u64::BITS;
 
 /// A set of column IDs. It is a bitset, because a statement numbers its columns from zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ColumnSet {
-    words: Vec<u64>,
+    words: SmallVec<[u64; 2]>,
 }
 
 impl ColumnSet {
@@ -73,6 +73,8 @@ impl ColumnSet {
 
     /// Iterates in ascending order.
     pub fn iter(&self) -> impl Iterator<Item = ColumnId> {
-        (0..self.words.len() as u32 * WORD_BITS).filter(|id| self.contains(*id))
+        let unused_bits = self.words.last().map_or(0, |word| word.leading_zeros());
+        let end = self.words.len() as u32 * WORD_BITS - unused_bits;
+        (0..end).filter(|id| self.contains(*id))
     }
 }

@@ -9,11 +9,12 @@
 //! 4,097 to 8,192, an update of row 5,000 drops the second, and the next scan rebuilds just that
 //! gap. Clones of a shard share their chunks.
 
+use super::StoredRow;
 use crate::executor::ColumnVector;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::Bound;
-use shardlab_sql_value::{Row, Value};
+use shardlab_sql_value::Row;
 use shardlab_storage::{CowTree, OrderedStore};
 
 /// Large enough to amortize the overhead per chunk, and small enough to rebuild after a write.
@@ -23,13 +24,13 @@ const MAX_CHUNK_ROWS: usize = 4096;
 const MIN_TABLE_ROWS: usize = 512;
 
 /// Gives a stored row the current columns of its table, which may have been altered since.
-pub type RowReader<'r> = &'r dyn Fn(&Row) -> Row;
+pub type RowReader<'r> = &'r dyn Fn(&StoredRow) -> StoredRow;
 
 /// A batch of consecutive rows with their column vectors.
 #[derive(Clone, Debug)]
 pub struct Chunk {
     /// Empty if the chunk holds an intermediate query result that exists only as column vectors.
-    pub rows: Rc<[Row]>,
+    pub rows: Rc<[StoredRow]>,
     /// `None` for columns that are not materialized.
     columns: Vec<Option<Rc<ColumnVector<'static>>>>,
 }
@@ -48,7 +49,7 @@ pub struct ChunkCache {
 impl Chunk {
     #[must_use]
     pub fn from_rows(rows: Vec<Row>) -> Self {
-        Self { rows: rows.into(), columns: Vec::new() }
+        Self { rows: rows.into_iter().map(StoredRow::Shared).collect(), columns: Vec::new() }
     }
 
     /// The vector of the column at `position`; `None` if it has not been built.
@@ -69,19 +70,18 @@ impl Chunk {
     fn materialize(&mut self, columns: &[usize]) {
         for position in columns {
             if self.column(*position).is_none() {
-                let values =
-                    self.rows.iter().map(|row| row.get(*position).cloned().unwrap_or(Value::Null));
+                let values = self.rows.iter().map(|row| row.value(*position));
                 self.set_column(*position, ColumnVector::dictionary_encode(values.collect()));
             }
         }
     }
 
     fn first_row_id(&self) -> i64 {
-        self.rows.first().map_or(0, super::row_id)
+        self.rows.first().map_or(0, StoredRow::row_id)
     }
 
     fn last_row_id(&self) -> i64 {
-        self.rows.last().map_or(0, super::row_id)
+        self.rows.last().map_or(0, StoredRow::row_id)
     }
 }
 
@@ -117,7 +117,7 @@ impl ChunkCache {
     /// Builds the missing chunks and column vectors for a scan of `columns`.
     pub fn materialize(
         &mut self,
-        rows: &CowTree<i64, Row>,
+        rows: &CowTree<i64, StoredRow>,
         read: RowReader<'_>,
         columns: &[usize],
     ) {
@@ -130,7 +130,7 @@ impl ChunkCache {
     }
 
     /// Builds chunks for the rows before, between and after the chunks that are still valid.
-    fn fill_gaps(&mut self, rows: &CowTree<i64, Row>, read: RowReader<'_>) {
+    fn fill_gaps(&mut self, rows: &CowTree<i64, StoredRow>, read: RowReader<'_>) {
         if rows.len() < MIN_TABLE_ROWS as u64 {
             return;
         }
@@ -152,17 +152,17 @@ impl ChunkCache {
     /// Appends chunks for the row IDs from `start` until before `end`, or until the table's end.
     fn append_chunks(
         &mut self,
-        rows: &CowTree<i64, Row>,
+        rows: &CowTree<i64, StoredRow>,
         read: RowReader<'_>,
         start: i64,
         end: Option<i64>,
     ) {
         let mut gap = rows
             .iter_from(Bound::Included(&start))
-            .map(|(_, row)| row)
-            .take_while(|row| end.is_none_or(|end| super::row_id(row) < end));
+            .take_while(|(row_id, _)| end.is_none_or(|end| *row_id < end))
+            .map(|(_, row)| row);
         loop {
-            let rows: Rc<[Row]> = gap.by_ref().take(MAX_CHUNK_ROWS).map(read).collect();
+            let rows: Rc<[StoredRow]> = gap.by_ref().take(MAX_CHUNK_ROWS).map(read).collect();
             if rows.is_empty() {
                 return;
             }

@@ -3,7 +3,7 @@
 //! The executor knows nothing of versions, snapshots or locks. The database decides which version
 //! of each row a statement sees, and presents the result as a [`RowSource`].
 
-use super::{Chunk, ScanRole};
+use super::{Chunk, ScanRole, StoredRow};
 use crate::executor::{PhysicalExpr, RowFlow};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -11,7 +11,7 @@ use core::fmt::Debug;
 use shardlab_sql_value::{Row, SqlResult, Value};
 
 /// Receives the rows of a scan one by one, and says whether it wants more.
-pub type RowVisitor<'f> = &'f mut dyn FnMut(&Row) -> SqlResult<RowFlow>;
+pub type RowVisitor<'f> = &'f mut dyn FnMut(&StoredRow) -> SqlResult<RowFlow>;
 
 /// The tables of one node, as one statement sees them. Each method returns `None` for a table that
 /// the node does not store.

@@ -96,7 +96,7 @@ impl Cluster {
         Self::from_parts(
             gateway,
             Rc::new(Metadata::new(shards)),
-            vec![ShardStore::default(); shards],
+            vec![ShardStore::packed(); shards],
         )
     }
 
@@ -328,7 +328,7 @@ impl Cluster {
     fn deliver(&mut self, round: &Round) -> Responses {
         let metadata = round.metadata.iter().map(|request| self.call_service(request)).collect();
         // Resharding may just have asked for another shard.
-        self.shards.resize_with(self.service.durable().required_shards, ShardStore::default);
+        self.shards.resize_with(self.service.durable().required_shards, ShardStore::packed);
         let shards = round.shards.iter().map(|RoutedRequest { shard, request }| {
             self.call_shard(*shard, &round.context, request)
         });

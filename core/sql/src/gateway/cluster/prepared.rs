@@ -12,7 +12,7 @@ use crate::gateway::{Cluster, PreparedStatement};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::{Catalog, Table};
-use shardlab_sql_query::storage::ShardingRule;
+use shardlab_sql_query::storage::{ColumnMask, ShardingRule};
 use shardlab_sql_syntax::ast::{ExprKind, SelectItem};
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
@@ -35,6 +35,8 @@ struct FastPath {
     is_shard_key: bool,
     /// The positions of the table columns to return.
     projection: Vec<usize>,
+    /// The same columns, as the set that must be decoded.
+    needed: ColumnMask,
 }
 
 impl FastPath {
@@ -69,7 +71,8 @@ impl FastPath {
             }
         }
         let is_shard_key = table.sharding.columns == [column];
-        Some(Self { table: Rc::clone(table), index_position, is_shard_key, projection })
+        let needed = projection.iter().copied().collect();
+        Some(Self { table: Rc::clone(table), index_position, is_shard_key, projection, needed })
     }
 }
 
@@ -101,7 +104,8 @@ impl Cluster {
             let current = gateway.catalog.tables.get(&fast_path.table.name);
             !needs_planner && current.is_some_and(|table| Rc::ptr_eq(table, &fast_path.table))
         });
-        let Some(FastPath { table, index_position, is_shard_key, projection }) = fast_path else {
+        let Some(FastPath { table, index_position, is_shard_key, projection, needed }) = fast_path
+        else {
             return Ok(self.run_statement(prepared.statement.bind(&[value])?)?.rows);
         };
         let key = core::slice::from_ref(&value);
@@ -114,7 +118,7 @@ impl Cluster {
             }
             _ => &self.shards[..gateway.settings.shards],
         };
-        let mut rows = Vec::new();
+        let (mut rows, mut buffer) = (Vec::new(), Vec::new());
         for partition in stores.iter().filter_map(|store| store.partition(&table.name)) {
             for (_, row) in partition.index_range(
                 *index_position,
@@ -122,6 +126,7 @@ impl Cluster {
                 /* low */ None,
                 /* high */ None,
             )? {
+                let row = row.read(*needed, &mut buffer).values;
                 rows.push(projection.iter().map(|position| row[*position].clone()).collect());
             }
         }

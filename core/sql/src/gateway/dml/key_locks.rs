@@ -19,7 +19,9 @@ use super::write::{Probe, WriteExecution};
 use crate::gateway::state::{JobState, RoutedRequest, ShardRequests};
 use crate::gateway::transactions::lock_wait::{BatchedLock, LockAddress, LockBatch, LockResult};
 use crate::gateway::{Gateway, SessionContext};
-use crate::shard::{ConcurrentChange, LockTarget, ProbedRow, ShardRequest, ShardResponse};
+use crate::shard::{
+    ConcurrentChange, KeyValues, LockTarget, ProbedRow, ShardRequest, ShardResponse,
+};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
@@ -117,7 +119,7 @@ impl WriteExecution {
             None if self.is_shard_local_index(gateway, index) => gateway.shard_of(&self.table, row),
             None => self.table.sharding.rule.lock_shard(&key, gateway.settings.shards),
         };
-        let table = self.table.name.as_str().into();
+        let (key, table) = (KeyValues::new(key.iter()), self.table.name.as_str().into());
         Some(LockAddress { shard, target: LockTarget::Key { key, index_id: index.id, table } })
     }
 

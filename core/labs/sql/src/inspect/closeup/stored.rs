@@ -98,7 +98,7 @@ impl Scene<'_> {
             rows.insert(row_id(&row), draw(&row, lock.unwrap_or_default()));
         }
         for RowImages { before, after } in store.intents(table).take(limit) {
-            let Some(row) = after.or(before) else { continue };
+            let Some(row) = after.or(before.as_deref()) else { continue };
             let state = if after.is_some() {
                 RowState::UncommittedWrite
             } else {
