@@ -24,6 +24,9 @@ const MIN_FANOUT: usize = MAX_FANOUT / 2;
 /// because most copies of a leaf receive only a few inserts before they are copied again.
 const LEAF_GROWTH: usize = 4;
 
+/// A search within a node first compares one key in this many.
+const SEARCH_STRIDE: usize = 4;
+
 /// An inner node's reference to a subtree.
 #[derive(Clone, Debug)]
 struct Child<K, V> {
@@ -59,9 +62,29 @@ impl<K, V> Default for CowTree<K, V> {
     }
 }
 
+/// The number of leading `items` that satisfy `precedes`, like `slice::partition_point`.
+///
+/// The nodes of a large tree are rarely in the CPU's cache. A binary search waits for each load
+/// before it knows the next address, whereas the loads of a linear search overlap, which makes it
+/// several times as fast here. Taking strides keeps the comparisons almost as few.
+#[inline]
+fn count_preceding<T>(items: &[T], precedes: impl Fn(&T) -> bool) -> usize {
+    let stride_ends = items.chunks_exact(SEARCH_STRIDE).map(|stride| &stride[SEARCH_STRIDE - 1]);
+    let skipped = SEARCH_STRIDE * stride_ends.take_while(|item| precedes(item)).count();
+    let candidates = items[skipped..].iter().take(SEARCH_STRIDE - 1);
+    skipped + candidates.take_while(|item| precedes(item)).count()
+}
+
+/// The index of `key` in a leaf, or as an error the index at which to insert it.
+fn search_leaf<K: Ord, V>(entries: &[(K, V)], key: &K) -> Result<usize, usize> {
+    let index = count_preceding(entries, |(existing, _)| existing.cmp(key).is_lt());
+    let is_found = entries.get(index).is_some_and(|(existing, _)| existing.cmp(key).is_eq());
+    if is_found { Ok(index) } else { Err(index) }
+}
+
 /// The child whose range contains `key`. A key below all others belongs to the first child.
 fn child_index_for<K: Ord, V>(children: &[Child<K, V>], key: &K) -> usize {
-    children.partition_point(|child| child.min_key.cmp(key).is_le()).saturating_sub(1)
+    count_preceding(children, |child| child.min_key.cmp(key).is_le()).saturating_sub(1)
 }
 
 impl<K: Ord + Clone, V: Clone> Node<K, V> {
@@ -115,18 +138,16 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
 
     fn put(&mut self, key: K, value: V) -> Insertion<K, V> {
         let replaced = match self {
-            Self::Leaf(entries) => {
-                match entries.binary_search_by(|(existing, _)| existing.cmp(&key)) {
-                    Ok(index) => Some((key, core::mem::replace(&mut entries[index].1, value))),
-                    Err(index) => {
-                        if entries.len() == entries.capacity() {
-                            entries.reserve_exact(LEAF_GROWTH);
-                        }
-                        entries.insert(index, (key, value));
-                        None
+            Self::Leaf(entries) => match search_leaf(entries, &key) {
+                Ok(index) => Some((key, core::mem::replace(&mut entries[index].1, value))),
+                Err(index) => {
+                    if entries.len() == entries.capacity() {
+                        entries.reserve_exact(LEAF_GROWTH);
                     }
+                    entries.insert(index, (key, value));
+                    None
                 }
-            }
+            },
             Self::Inner(children) => {
                 let index = child_index_for(children, &key);
                 let child = &mut children[index];
@@ -149,7 +170,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
     fn delete(&mut self, key: &K) -> Option<V> {
         match self {
             Self::Leaf(entries) => {
-                let index = entries.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?;
+                let index = search_leaf(entries, key).ok()?;
                 Some(entries.remove(index).1)
             }
             Self::Inner(children) => {
@@ -215,7 +236,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         loop {
             match node {
                 Self::Leaf(entries) => {
-                    return rank + entries.partition_point(|(other, _)| precedes(other)) as u64;
+                    return rank + count_preceding(entries, |(other, _)| precedes(other)) as u64;
                 }
                 Self::Inner(children) => {
                     let index = child_index_for(children, key);
@@ -249,7 +270,7 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
         let (leaf, start) = match low {
             Bound::Included(key) | Bound::Excluded(key) => {
                 let leaf = self.root.leaf_for(key);
-                let start = match leaf.binary_search_by(|(existing, _)| existing.cmp(key)) {
+                let start = match search_leaf(leaf, key) {
                     Ok(index) if matches!(low, Bound::Excluded(_)) => index + 1,
                     Ok(index) | Err(index) => index,
                 };
@@ -257,7 +278,7 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
             }
             Bound::Unbounded => (leaf_at(&self.root, 0).leaf, 0),
         };
-        // Most lookups end within their first leaf, so ranks are computed only for those that don't.
+        // Most lookups end within their first leaf, and so never need a rank.
         let later_leaves = leaf.last().into_iter().flat_map(|(last_key, _)| {
             Scan::new(&self.root, self.root.rank_after(last_key)..self.len)
         });
@@ -286,7 +307,7 @@ impl<K: Ord + Clone, V: Clone> OrderedStore for CowTree<K, V> {
 
     fn get(&self, key: &K) -> Option<&(K, V)> {
         let leaf = self.root.leaf_for(key);
-        leaf.get(leaf.binary_search_by(|(existing, _)| existing.cmp(key)).ok()?)
+        leaf.get(search_leaf(leaf, key).ok()?)
     }
 
     fn put(&mut self, (key, value): (K, V)) -> Option<(K, V)> {

@@ -35,9 +35,17 @@ insert into item select i, i % 10000, 'name of item ' || i, i % 100 + 1, repeat(
   from generate_series(1, 100000) i;
 insert into warehouse select w, 'w' || w, 0.1, 300000 from generate_series(1, 4) w;
 insert into district select w_id, d, 'd' || d, 0.1, 30000, 3001 from warehouse, generate_series(1, 10) d;
-insert into stock select w_id, i, 10 + i % 91, 0, 0, 0, s || ' and its brand',
-    s || 'a', s || 'b', s || 'c', s || 'd', s || 'e', s || 'f', s || 'g', s || 'h', s || 'i', s || 'j'
+
+-- The two largest tables are loaded by warehouse, so that each statement fits the default memory limit.
+create view supplies as select w_id, i, 10 + i % 91 as quantity, 0 as ytd, 0 as order_cnt, 0 as remote_cnt,
+    s || ' and its brand' as data, s || 'a' as a, s || 'b' as b, s || 'c' as c, s || 'd' as d, s || 'e' as e,
+    s || 'f' as f, s || 'g' as g, s || 'h' as h, s || 'i' as k, s || 'j' as l
   from warehouse, (select i, repeat('s', 18) || i as s from generate_series(1, 100000) i) items;
+insert into stock select * from supplies where w_id = 1;
+insert into stock select * from supplies where w_id = 2;
+insert into stock select * from supplies where w_id = 3;
+insert into stock select * from supplies where w_id = 4;
+
 insert into customer select d_w_id, d_id, c, 'first ' || c, 'O' || c % 2, 'last ' || c % 1000, 'G' || c % 2,
     50000, 0.1, -10, 10, 1, 0, repeat('c', 396) || c, timestamp '2024-01-01', '555000000000' || c,
     'street one ' || c, 'street two ' || c, 'city named ' || c, 'S' || c % 10, c || '11111'

@@ -13,7 +13,7 @@
 //!   to other shards. `arrivals` keeps older snapshots from reading those rows there.
 //! - `schema` installs table versions and checks requests against them. `holds` keeps statements
 //!   away from a rewrite or a cut-over, and `backfill` fills new indexes.
-//! - `key_values` and `row_interner` reduce the memory of index keys and of replicated rows.
+//! - `key_values` and `row_interner` reduce the memory of keys and of replicated rows.
 //! - `contents` and `reference` give checkers access to the data.
 
 mod arrivals;

@@ -557,3 +557,17 @@ impl<'t> Parser<'t> {
         SqlError::at(SqlState::StatementTooComplex, self.peek().span, message)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_reserved_keyword_is_found_in_any_case() {
+        for keyword in RESERVED_KEYWORDS {
+            assert!(Parser::is_reserved(keyword), "{keyword}");
+            assert!(Parser::is_reserved(&keyword.to_ascii_uppercase()), "{keyword}");
+            assert!(!Parser::is_reserved(&format!("{keyword}_")), "{keyword}");
+        }
+    }
+}

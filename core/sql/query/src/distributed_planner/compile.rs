@@ -215,7 +215,7 @@ impl Planner<'_> {
             return true;
         }
         // The enclosing query's rows are at the gateway, so shards cannot read their columns.
-        if self.has_outer_column(&ColumnSet::from_expr(expr)) {
+        if !self.outer_scopes.is_empty() && self.has_outer_column(&ColumnSet::from_expr(expr)) {
             return false;
         }
         !has_volatile_call(expr) && self.are_correlated_subqueries_colocated(expr, fragment)

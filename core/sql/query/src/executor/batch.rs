@@ -95,31 +95,14 @@ impl<'b> Batch<'b> {
 
     /// Borrows a row, or assembles it in `scratch`. Only required columns are guaranteed to be set.
     pub(super) fn row<'r>(&'r self, pos: usize, scratch: &'r mut Vec<Value>) -> RowRef<'r> {
-        self.partial_row(pos, ColumnMask::ALL, scratch)
-    }
-
-    /// Like `row`, but the columns that are not `needed` may be NULL.
-    pub(super) fn partial_row<'r>(
-        &'r self,
-        pos: usize,
-        needed: ColumnMask,
-        scratch: &'r mut Vec<Value>,
-    ) -> RowRef<'r> {
         if let [input] = &self.inputs[..]
             && let Some(row) = input.chunk.rows.get(input.row_index(pos))
         {
-            return row.read(needed, scratch);
+            return row.read(ColumnMask::ALL, scratch);
         }
         scratch.clear();
         for input in &self.inputs {
-            let offset = scratch.len();
-            scratch.extend((0..input.width).map(|column| {
-                if needed.contains(offset + column) {
-                    input.value(column, pos)
-                } else {
-                    Value::Null
-                }
-            }));
+            scratch.extend((0..input.width).map(|column| input.value(column, pos)));
         }
         RowRef::transient(scratch)
     }

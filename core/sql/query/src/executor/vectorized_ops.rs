@@ -176,9 +176,9 @@ impl Executor<'_> {
         let states = &mut groups.states[call_index..];
         // These calls need more than the argument's non-NULL values, so they go row by row.
         if call.distinct || call.function == Aggregate::First || call.function.is_buffered() {
-            let (needed, mut scratch) = (ColumnMask::NONE.with_exprs(call.exprs()), Vec::new());
+            let mut scratch = Vec::new();
             for (pos, state_offset) in state_offsets.iter().enumerate() {
-                let row = batch.partial_row(pos, needed, &mut scratch).values;
+                let row = batch.row(pos, &mut scratch).values;
                 let state_offset = *state_offset as usize;
                 self.accumulate(
                     call,

@@ -220,7 +220,15 @@ impl<C, Q> Expr<C, Q> {
     }
 
     /// Visits direct children in source order, without entering subqueries.
+    #[inline]
     pub fn for_each_child<'e>(&'e self, visit: &mut dyn FnMut(&'e Self)) {
+        // Planning walks each expression many times, and most nodes are leaves. This saves a call.
+        if !matches!(self, Self::Literal(_) | Self::Column(_)) {
+            self.visit_children(visit);
+        }
+    }
+
+    fn visit_children<'e>(&'e self, visit: &mut dyn FnMut(&'e Self)) {
         match self {
             Self::Literal(_) | Self::Column(_) | Self::ScalarSubquery(_) | Self::Exists(_) => {}
             Self::Chain { first, rest } => {
