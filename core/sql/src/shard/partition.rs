@@ -6,8 +6,8 @@
 //! changes. An index entry shares the row itself, so no second lookup follows. The trees are
 //! copy-on-write, so Raft snapshots and simulation checkpoints share unchanged rows too.
 //!
-//! The trees hold each row as a `StoredRow`, which may be an encoded tuple. Scans pass it on in that
-//! form, so that the executor can decode only the columns that it needs.
+//! The trees hold each row as a `StoredRow`, which may be an encoded tuple. Scans pass it on in
+//! that form, so that the executor can decode only the columns that it needs.
 //!
 //! A table that is divided into ranges of time keeps its rows in one child `TablePartition` for
 //! each range (see `time_partitions`). Methods named `own_*` ignore the children, and those named
