@@ -17,7 +17,7 @@ use super::{
     RowSink,
 };
 use crate::plan::Expr;
-use crate::storage::{AccessPath, Chunk};
+use crate::storage::{AccessPath, Chunk, ColumnMask};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -114,6 +114,7 @@ impl Executor<'_> {
     pub(super) fn probe(
         &self,
         probe: &Rc<SubqueryProbe>,
+        needed: ColumnMask,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         if let PhysicalPlan::Scan(_, access, _) = &probe.input
@@ -129,7 +130,7 @@ impl Executor<'_> {
             ProbeTable::Rows(table) => self.probe_rows(&table, &key, sink),
             ProbeTable::Chunks(table) => {
                 let chunks = self.full_scan_chunks(&probe.input).unwrap_or_default();
-                self.probe_chunks(&table, chunks, key, sink)
+                self.probe_chunks(&table, chunks, key, needed, sink)
             }
         }
     }
@@ -156,6 +157,7 @@ impl Executor<'_> {
         table: &ChunkIndex,
         chunks: &[Rc<Chunk>],
         key: Vec<Value>,
+        needed: ColumnMask,
         sink: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let vectors: Vec<_> =
@@ -164,13 +166,14 @@ impl Executor<'_> {
         if key_id == NO_ENTRY {
             return Ok(RowFlow::Continue);
         }
+        let mut buffer = Vec::new();
         // The sink belongs to the operators above this probe, so it cannot run the probe again and
         // borrow the index a second time.
         for indexed_row in table.index.borrow().rows(&key_id) {
             self.charge_rows(1)?;
             let RowLocation { chunk, position } = table.locations[*indexed_row as usize];
             let row = &chunks[chunk as usize].rows[position as usize];
-            if sink(RowRef::shared(row))? == RowFlow::Stop {
+            if sink(row.read(needed, &mut buffer))? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
         }
