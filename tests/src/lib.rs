@@ -4,7 +4,6 @@ pub mod bench;
 pub mod check;
 pub mod compatibility;
 pub mod e2e;
-pub mod fuzz;
 pub mod oracle_client;
 pub mod paths;
 pub mod postgres;

@@ -9,7 +9,6 @@ mod docs;
 mod evidence;
 mod excerpts;
 mod exercises;
-mod fuzz;
 mod gallery;
 mod golden;
 mod hermitage;

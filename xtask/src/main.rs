@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Parser;
 
-use task::{bench, build, post_build, test};
+use task::{bench, build, fuzz, post_build, test};
 
 /// Development commands for Shardlab. Each installs the tools it needs into ~/.cache/shardlab.
 #[derive(Parser)]
@@ -37,6 +37,8 @@ enum Task {
     Test(test::Options),
     /// Benchmark the engine against other implementations.
     Bench(bench::Options),
+    /// Fuzz the readers of untrusted input with cargo-fuzz.
+    Fuzz(fuzz::Options),
     /// Take screenshots of the page, narrow and wide, light and dark.
     #[command(alias = "look", disable_help_flag = true)]
     Screenshots {
@@ -72,6 +74,7 @@ fn main() -> Result<()> {
         Task::Build { public_url, .. } => build::release_page(public_url.as_deref()).map(drop),
         Task::Test(options) => test::run(&options),
         Task::Bench(options) => bench::run(&options),
+        Task::Fuzz(options) => fuzz::run(&options),
         Task::Screenshots { args } => task::screenshots(&args),
         Task::Previews { all } => task::previews(all),
         Task::Setup { full } => task::setup(full),

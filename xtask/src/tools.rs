@@ -17,7 +17,7 @@ use anyhow::{Context, Result, bail, ensure};
 use crate::npm::{self, Lockfile};
 use crate::shell::{self, cargo, command, root, run, stdout, tool_dir, which};
 
-/// A native program needed to build or test the page.
+/// A native program needed to build or test Shardlab.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Tool {
     /// Bundles and serves the page.
@@ -30,6 +30,8 @@ pub enum Tool {
     WasmOpt,
     /// WebDriver server for Firefox.
     Geckodriver,
+    /// Builds and runs the fuzz targets.
+    CargoFuzz,
 }
 
 impl Tool {
@@ -67,6 +69,7 @@ impl Tool {
             Self::WasmBindgen => "wasm-bindgen-cli",
             Self::WasmOpt => "binaryen",
             Self::Geckodriver => "geckodriver",
+            Self::CargoFuzz => "cargo-fuzz",
         }
     }
 
@@ -77,6 +80,7 @@ impl Tool {
             Self::WasmBindgen => &["wasm-bindgen", "wasm-bindgen-test-runner"],
             Self::WasmOpt => &["wasm-opt"],
             Self::Geckodriver => &["geckodriver"],
+            Self::CargoFuzz => &["cargo-fuzz"],
         }
     }
 
@@ -86,6 +90,7 @@ impl Tool {
             Self::WasmPack => "0.14.0".to_owned(),
             Self::WasmOpt => "121".to_owned(),
             Self::Geckodriver => "0.37.1".to_owned(),
+            Self::CargoFuzz => "0.13.2".to_owned(),
             Self::WasmBindgen => {
                 let lockfile = shell::read(&root().join("Cargo.lock"))?;
                 let version = locked_version(&lockfile, "wasm-bindgen");
@@ -138,13 +143,15 @@ impl Tool {
                 };
                 ("mozilla/geckodriver", format!("v{version}/geckodriver-v{version}-{os}{suffix}"))
             }
+            // It compiles in a minute, which is little beside the targets that it builds.
+            Self::CargoFuzz => return None,
         };
         Some(format!("https://github.com/{repository}/releases/download/{asset}.tar.gz"))
     }
 
     /// Each `install_` method installs into `prefix`, and returns the directory of the programs.
     fn install_conda(self, version: &str, prefix: &Path) -> Result<PathBuf> {
-        ensure!(self != Self::WasmBindgen, "conda-forge: not packaged");
+        ensure!(!matches!(self, Self::WasmBindgen | Self::CargoFuzz), "conda-forge: not packaged");
         let mut create = command(which("micromamba").context("conda-forge: needs micromamba")?);
         create.args(["create", "--yes", "--override-channels", "--channel", "conda-forge"]);
         stdout(create.arg("--prefix").arg(prefix).arg(format!("{}={version}", self.package())))?;
@@ -164,7 +171,7 @@ impl Tool {
                 return Ok(prefix.join("node_modules/.bin"));
             }
             Self::Trunk => "--locked --no-default-features --features rustls",
-            Self::WasmPack | Self::Geckodriver => "--locked",
+            Self::WasmPack | Self::Geckodriver | Self::CargoFuzz => "--locked",
             // Not `--locked`: the published lockfile names yanked crates. The default feature is
             // TLS for remote WebDriver servers, which is slow to compile.
             Self::WasmBindgen => "--no-default-features",

@@ -55,11 +55,13 @@ use shardlab_sql::routing::Tally;
 use signal_hook::consts::{SIGINT, SIGTERM};
 use std::cell::RefCell;
 use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
+use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::task::{Context, Waker};
 use std::time::Duration;
 use std::{io, thread};
+use transport::Transport;
 
 /// The resolution of timeouts. Socket events wake the engine's thread immediately.
 const TICK: Duration = Duration::from_millis(10);
@@ -146,4 +148,26 @@ impl Server {
         let _ = TcpStream::connect_timeout(&self.address, TICK);
         engine.into_inner().report
     }
+}
+
+/// Serves one client that sends `requests` and then disconnects, and returns the responses. Only
+/// the socket and its threads are left out, which makes this fast and repeatable enough to fuzz.
+#[must_use]
+pub fn replay(cluster: Cluster, requests: &[u8]) -> Vec<u8> {
+    let (output, responses) = mpsc::sync_channel(1);
+    let transport = Transport::from_bytes(requests, output);
+    let client = Arc::clone(&transport.client);
+    let engine = RefCell::new(Engine::new(cluster));
+    let mut connection = pin!(Connection::new(&engine, transport).serve());
+    let (mut bytes, mut context) = (Vec::new(), Context::from_waker(Waker::noop()));
+    while connection.as_mut().poll(&mut context).is_pending() {
+        bytes.extend(responses.try_iter().flatten());
+        engine.borrow_mut().resume_blocked();
+        // No other client will release the lock that a statement waits for.
+        if engine.borrow().cluster.is_blocked(client.id) {
+            client.is_closed.store(true, Ordering::Relaxed);
+        }
+    }
+    bytes.extend(responses.try_iter().flatten());
+    bytes
 }

@@ -29,7 +29,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::io::{self, BufReader, Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::mpsc::{Receiver, Sender, SyncSender, sync_channel};
+use std::sync::mpsc::{Receiver, Sender, SyncSender, channel, sync_channel};
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::thread::{self, Thread};
 use std::time::Duration;
@@ -175,8 +175,7 @@ fn open(
     let (requests, input) = sync_channel(QUEUE_LENGTH);
     let (output, responses) = sync_channel(QUEUE_LENGTH);
     let reader = Reader {
-        socket: BufReader::new(socket.try_clone()?),
-        context: DecodeContext::new(ProtocolVersion::PROTOCOL3_0),
+        decoder: Decoder::new(BufReader::new(socket.try_clone()?)),
         registry: Arc::clone(registry),
         client: Arc::clone(&client),
         engine: engine.clone(),
@@ -185,6 +184,22 @@ fn open(
     thread::Builder::new().spawn(move || write_responses(socket, &responses, &engine))?;
     thread::Builder::new().spawn(move || reader.run(&requests))?;
     Ok(Transport { client, input, output })
+}
+
+impl Transport {
+    /// A connection without a socket or threads, whose client has sent `bytes` and nothing more.
+    pub(crate) fn from_bytes(bytes: &[u8], output: SyncSender<BytesMut>) -> Self {
+        let (requests, input) = channel();
+        let mut decoder = Decoder::new(bytes);
+        let mut request = decoder.read_startup(|_| Ok(()));
+        // Sending cannot fail, because the receiver is still here.
+        while request.is_ok() {
+            let _ = requests.send(request);
+            request = decoder.read_request();
+        }
+        let _ = requests.send(request);
+        Self { client: Arc::new(Client { id: 1, ..Client::default() }), input, output }
+    }
 }
 
 fn write_responses(mut socket: TcpStream, responses: &Receiver<BytesMut>, engine: &Thread) {
@@ -198,9 +213,7 @@ fn write_responses(mut socket: TcpStream, responses: &Receiver<BytesMut>, engine
 
 /// The state of the thread that reads and decodes one connection's messages.
 struct Reader {
-    socket: BufReader<TcpStream>,
-    /// Tells `pgwire` the phase of the handshake, on which the format of a message depends.
-    context: DecodeContext,
+    decoder: Decoder<BufReader<TcpStream>>,
     registry: Arc<Registry>,
     client: Arc<Client>,
     engine: Thread,
@@ -222,7 +235,7 @@ impl Reader {
                 return;
             }
             self.engine.unpark();
-            request = self.read_request();
+            request = self.decoder.read_request();
         }
         self.client.is_closed.store(true, Ordering::Relaxed);
         // Sending fails only if the engine has already dropped the connection.
@@ -230,10 +243,41 @@ impl Reader {
         self.engine.unpark();
     }
 
-    /// Reads the startup message, after declining any requests for encryption. A cancel request
-    /// arrives in its place and is applied here, without waiting for the engine.
+    /// Reads the startup message. A cancel request arrives in its place and is applied here,
+    /// without waiting for the engine.
     fn read_startup(&mut self) -> SqlResult<Request> {
-        self.socket.get_ref().set_read_timeout(Some(STARTUP_TIMEOUT)).map_err(connection_lost)?;
+        self.set_timeout(Some(STARTUP_TIMEOUT))?;
+        // `N` declines, and the client goes on in plain text.
+        let request = self.decoder.read_startup(|input| input.get_ref().write_all(b"N"))?;
+        if let Request::CancelRequest(cancel) = &request {
+            self.registry.cancel(cancel);
+        } else {
+            self.registry.admit(&self.client)?;
+        }
+        self.set_timeout(None)?;
+        Ok(request)
+    }
+
+    fn set_timeout(&self, timeout: Option<Duration>) -> SqlResult<()> {
+        self.decoder.input.get_ref().set_read_timeout(timeout).map_err(connection_lost)
+    }
+}
+
+/// Turns the bytes that a client sends into requests.
+struct Decoder<R> {
+    input: R,
+    /// Tells `pgwire` the phase of the handshake, on which the format of a message depends.
+    context: DecodeContext,
+}
+
+impl<R: Read> Decoder<R> {
+    fn new(input: R) -> Self {
+        Self { input, context: DecodeContext::new(ProtocolVersion::PROTOCOL3_0) }
+    }
+
+    /// Reads the first message that is not a request for encryption, and calls `decline` for each
+    /// one that is.
+    fn read_startup(&mut self, decline: impl Fn(&R) -> io::Result<()>) -> SqlResult<Request> {
         let mut frame = self.read_frame(/* tag_bytes */ 0, MAX_STARTUP_BYTES)?;
         // In this phase, `pgwire` only tests whether the frame asks for encryption. If not, it
         // answers `None` and leaves the frame, which is decoded again once the phase has ended.
@@ -241,19 +285,12 @@ impl Reader {
             self.decode(&mut frame)?,
             Request::SslNegotiation(SslNegotiationMetaMessage::None)
         ) {
-            // `N` declines, and the client goes on in plain text.
-            self.socket.get_ref().write_all(b"N").map_err(connection_lost)?;
+            decline(&self.input).map_err(connection_lost)?;
             frame = self.read_frame(/* tag_bytes */ 0, MAX_STARTUP_BYTES)?;
         }
         self.context.awaiting_frontend_ssl = false;
         let request = self.decode(&mut frame)?;
-        if let Request::CancelRequest(cancel) = &request {
-            self.registry.cancel(cancel);
-        } else {
-            self.registry.admit(&self.client)?;
-        }
         self.context.awaiting_frontend_startup = false;
-        self.socket.get_ref().set_read_timeout(None).map_err(connection_lost)?;
         Ok(request)
     }
 
@@ -279,7 +316,7 @@ impl Reader {
     /// `tag_bytes` is 0 during startup, when messages have no tag, and 1 afterwards.
     fn read_frame(&mut self, tag_bytes: usize, max_length: usize) -> SqlResult<BytesMut> {
         let mut frame = BytesMut::zeroed(tag_bytes + LENGTH_BYTES);
-        self.socket.read_exact(&mut frame).map_err(connection_lost)?;
+        self.input.read_exact(&mut frame).map_err(connection_lost)?;
         let length = bytes::Buf::get_u32(&mut &frame[tag_bytes..]) as usize;
         if !(LENGTH_BYTES..=max_length).contains(&length) {
             return Err(protocol_error(format!(
@@ -287,7 +324,7 @@ impl Reader {
             )));
         }
         frame.resize(tag_bytes + length, 0);
-        self.socket.read_exact(&mut frame[tag_bytes + LENGTH_BYTES..]).map_err(connection_lost)?;
+        self.input.read_exact(&mut frame[tag_bytes + LENGTH_BYTES..]).map_err(connection_lost)?;
         Ok(frame)
     }
 

@@ -6,6 +6,7 @@
 pub(crate) mod bench;
 pub(crate) mod build;
 mod course;
+pub(crate) mod fuzz;
 pub(crate) mod post_build;
 pub(crate) mod test;
 

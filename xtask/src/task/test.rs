@@ -150,7 +150,8 @@ impl Runner<'_> {
         if self.options.full {
             tools::install_target(WASM_TARGET)?;
             clippy(format!("-p shardlab-web --all-targets --target {WASM_TARGET}"))?;
-            // The benchmarks against other libraries are a separate workspace.
+            // The fuzz targets and the benchmarks against other libraries are separate workspaces.
+            clippy("--locked --manifest-path tests/fuzz/Cargo.toml".to_owned())?;
             shell::run(&mut cargo("check --locked --manifest-path tests/peers/Cargo.toml"))?;
         }
         Ok(())

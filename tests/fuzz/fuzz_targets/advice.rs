@@ -1,0 +1,3 @@
+#![no_main]
+
+shardlab_fuzz::target!(advice);
