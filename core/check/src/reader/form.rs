@@ -8,6 +8,7 @@
 use crate::symbol::{ABSENT, Symbol};
 use alloc::borrow::Cow;
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -60,12 +61,10 @@ impl Form<'_> {
     pub(super) fn repeated_field(&self) -> Option<&str> {
         match self {
             Self::Tagged(_, record) => record.repeated_field(),
-            Self::Map(pairs) => pairs.iter().enumerate().find_map(|(index, (key, _))| {
-                let name = key.name()?;
-                let is_repeated =
-                    pairs[..index].iter().any(|(earlier, _)| earlier.name() == Some(name));
-                is_repeated.then_some(name)
-            }),
+            Self::Map(pairs) => {
+                let mut seen = BTreeSet::new();
+                pairs.iter().filter_map(|(key, _)| key.name()).find(|name| !seen.insert(*name))
+            }
             _ => None,
         }
     }
