@@ -14,7 +14,9 @@ use super::aliases;
 use super::ast::{
     Assertion, Comparison, Expectation, Expected, MetricName, Scenario, TemporalQuantifier,
 };
-use super::keywords::{find_invariant, invariants, is_duration, metric_suffixes, metrics};
+use super::keywords::{
+    find_invariant, invariants, is_duration, metric_definitions, metric_suffixes, metrics,
+};
 use super::removed;
 use crate::lab::Registry;
 use alloc::format;
@@ -230,10 +232,10 @@ pub(super) fn parse_metric(
     reader.fail_unknown_keyword("metric", without_subject, &known)
 }
 
-/// Every word that names a metric, including legacy aliases.
+/// Every word that names a metric, including legacy aliases. Some occur more than once.
 fn metric_names(labs: Registry) -> impl Iterator<Item = &'static str> {
     let legacy_names = aliases::METRICS.iter().map(|alias| alias.spelling);
-    metrics(labs).map(|metric| metric.keyword).chain(legacy_names)
+    metric_definitions(labs).map(|metric| metric.keyword).chain(legacy_names)
 }
 
 fn is_metric(labs: Registry, word: &str) -> bool {
