@@ -47,6 +47,7 @@ impl Definitions {
                 _ => {}
             }
         }
+        importer.warning_positions.clear();
         core::mem::take(&mut importer.warnings)
     }
 

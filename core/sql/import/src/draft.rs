@@ -8,6 +8,7 @@
 use crate::lexer::Token;
 use crate::reader::QualifiedName;
 use crate::types::MappedType;
+use alloc::collections::BTreeSet;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_query::storage::VendorHash;
@@ -42,6 +43,14 @@ pub struct TableDraft {
 }
 
 impl TableDraft {
+    /// Appends copies of those `columns` whose names this table lacks. With duplicates, a chain of
+    /// tables that each copy the previous one twice would grow exponentially.
+    pub(crate) fn add_missing_columns(&mut self, columns: &[ColumnDraft]) {
+        let own: BTreeSet<&String> = self.columns.iter().map(|column| &column.name).collect();
+        let missing = columns.iter().filter(|column| !own.contains(&column.name));
+        self.columns.extend(missing.cloned().collect::<Vec<_>>());
+    }
+
     /// Whether the output creates the table before the deferred statement with this number.
     pub(crate) fn is_created_before(&self, number: usize) -> bool {
         self.deferred_number.is_none_or(|created| created < number)

@@ -22,6 +22,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde_json::value::RawValue;
 use shardlab_sql_syntax::scanner::{self, Class, Scanner, Syntax, has_phrase, scan};
+use shardlab_sql_value::limits::MAX_EXPR_DEPTH;
 
 /// The commands of `psql` that neither run SQL nor read a file.
 const HARMLESS_COMMANDS: [&str; 9] =
@@ -34,6 +35,8 @@ const OTHER_OBJECTS: [&str; 7] = ["table", "view", "index", "type", "domain", "s
 
 /// The tokens within which a statement names its kind of object, even after MySQL's DEFINER clause.
 const OBJECT_KIND_TOKENS: usize = 16;
+
+const TOO_DEEP_REASON: &str = "its brackets are nested too deeply";
 
 /// A top-level element of a file.
 #[derive(Debug)]
@@ -164,6 +167,20 @@ impl PartialStatement {
         } else if closes_block || token.text == ")" {
             self.depth = self.depth.saturating_sub(1);
         }
+    }
+
+    /// The readers search for the end of a bracket again at each level within it. Refusing what the
+    /// engine's parser would refuse anyway keeps that from taking quadratic time.
+    fn is_too_deep(&self) -> bool {
+        let mut depth = 0_u16;
+        self.tokens.iter().filter(|token| token.kind == TokenKind::Symbol).any(|token| {
+            match token.text.as_str() {
+                "(" | "[" => depth += 1,
+                ")" | "]" => depth = depth.saturating_sub(1),
+                _ => {}
+            }
+            depth > MAX_EXPR_DEPTH
+        })
     }
 
     fn copies_from_stdin(&self) -> bool {
@@ -330,7 +347,8 @@ impl<'t> Splitter<'t> {
     fn finish_statement(&mut self) {
         let statement = core::mem::take(&mut self.current);
         let has_rows = statement.copies_from_stdin();
-        match statement.defect {
+        let nesting_defect = || statement.is_too_deep().then(|| TOO_DEEP_REASON.into());
+        match statement.defect.clone().or_else(nesting_defect) {
             Some(reason) => {
                 let words = statement.tokens.iter().take(3).map(|token| token.text.as_str());
                 let object = words.chain(["…"]).collect::<Vec<_>>().join(" ");

@@ -14,6 +14,7 @@ use crate::script::Script;
 use crate::{DeferredStatement, ImportedSchema, SchemaImporter, SequenceOwner};
 use alloc::format;
 use alloc::string::String;
+use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::quote_identifier;
 use shardlab_sql_syntax::scanner::scan;
@@ -212,6 +213,7 @@ impl SchemaImporter {
             .filter(|position| !self.drafts[*position].is_partition)
             .collect();
         let mut order = Vec::with_capacity(pending.len());
+        let mut is_created = vec![false; self.drafts.len()];
         // Each round takes the tables whose parents all exist.
         while !pending.is_empty() {
             let pending_count = pending.len();
@@ -221,16 +223,22 @@ impl SchemaImporter {
                 let is_awaited = |parent: &usize| {
                     *parent != position
                         && !self.drafts[*parent].is_partition
-                        && !order.contains(parent)
+                        && !is_created[*parent]
                 };
                 let is_blocked = parents[position].iter().any(is_awaited);
-                if is_blocked { blocked.push(position) } else { order.push(position) }
+                if is_blocked {
+                    blocked.push(position);
+                } else {
+                    order.push(position);
+                    is_created[position] = true;
+                }
             }
             // A round without progress means that the remaining tables contain a cycle.
             if blocked.len() == pending_count {
                 let in_cycle = table_in_cycle(&blocked, &parents);
                 blocked.retain(|position| *position != in_cycle);
                 order.push(in_cycle);
+                is_created[in_cycle] = true;
             }
             pending = blocked;
         }

@@ -65,6 +65,7 @@ mod tests;
 mod types;
 mod vschema;
 
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -164,7 +165,11 @@ struct SchemaImporter {
     regions: Vec<String>,
     /// The tables that are REGIONAL BY ROW, whose partitions follow `regions`.
     regional_tables: Vec<QualifiedName>,
+    /// The SQL that has been generated to try clauses one by one; see `MAX_RETRIED_BYTES`.
+    retried_bytes: usize,
     warnings: Vec<ImportWarning>,
+    /// The position in `warnings` of the one with each reason.
+    warning_positions: BTreeMap<String, usize>,
 }
 
 const IGNORED_REASON: &str = "ownership, privileges, comments and settings are ignored";
@@ -210,10 +215,11 @@ pub fn import_files(files: &[&str]) -> ImportedSchema {
 impl SchemaImporter {
     /// Records a warning, merging those with the same reason.
     fn warn(&mut self, line: u32, object: &str, reason: &str) {
-        if let Some(existing) = self.warnings.iter_mut().find(|warning| warning.reason == reason) {
-            existing.repeats += 1;
+        if let Some(position) = self.warning_positions.get(reason) {
+            self.warnings[*position].repeats += 1;
             return;
         }
+        self.warning_positions.insert(reason.into(), self.warnings.len());
         self.warnings.push(ImportWarning {
             line,
             object: object.into(),
@@ -362,7 +368,7 @@ impl SchemaImporter {
                 _ => {
                     is_unique |= keyword == "unique";
                     is_materialized |= keyword == "materialized";
-                    skipped_words = format!("{skipped_words} {}", keyword.to_uppercase());
+                    skipped_words.extend([" ", &keyword.to_uppercase()]);
                 }
             }
         }

@@ -9,7 +9,8 @@
 use crate::SchemaImporter;
 use crate::deferred::Effect;
 use crate::draft::{
-    ColumnDraft, IndexDraft, PartitionBound, TableDistribution, TableDraft, UniqueKeyDraft,
+    CheckDraft, ColumnDraft, IndexDraft, PartitionBound, TableDistribution, TableDraft,
+    UniqueKeyDraft,
 };
 use crate::expression::strip_parens;
 use crate::lexer::{Token, TokenKind};
@@ -40,14 +41,14 @@ fn column_name(expr: &[Token]) -> Option<String> {
 }
 
 /// Gives a detached partition the columns, constraints and indexes that it had through its parent.
+/// It gets none twice, or two tables that take turns as the parent would grow exponentially.
 fn copy_definition(parent: TableDraft, child: &mut TableDraft) {
-    for column in parent.columns {
-        if child.columns.iter().all(|own| own.name != column.name) {
-            child.columns.push(column);
-        }
-    }
+    child.add_missing_columns(&parent.columns);
     for check in parent.checks {
-        if check.name.is_none() || child.checks.iter().all(|own| own.name != check.name) {
+        let is_same = |own: &CheckDraft| {
+            own.name == check.name && (own.name.is_some() || own.condition == check.condition)
+        };
+        if !child.checks.iter().any(is_same) {
             child.checks.push(check);
         }
     }
@@ -63,8 +64,13 @@ fn copy_definition(parent: TableDraft, child: &mut TableDraft) {
         }
     }
     for index in parent.indexes {
-        let name = format!("{}_{}", child.name, index.name);
-        child.indexes.push(IndexDraft { name, ..index });
+        let is_same = |own: &IndexDraft| {
+            own.unique == index.unique && own.definition_sql == index.definition_sql
+        };
+        if !child.indexes.iter().any(is_same) {
+            let name = format!("{}_{}", child.name, index.name);
+            child.indexes.push(IndexDraft { name, ..index });
+        }
     }
 }
 

@@ -200,9 +200,9 @@ impl SchemaImporter {
         if reader.at(&["exclude", "using"]) || reader.at(&["exclude", "("]) {
             self.warn(line, &object, "EXCLUDE constraints are not supported");
         } else if reader.eat(&["like"]) {
-            let template =
-                reader.qualified_name().and_then(|path| self.find_draft_mut(&path).cloned());
-            draft.columns.extend(template.into_iter().flat_map(|template| template.columns));
+            if let Some(index) = reader.qualified_name().and_then(|path| self.draft_index(&path)) {
+                draft.add_missing_columns(&self.drafts[index].columns);
+            }
             self.warn(
                 line,
                 &object,
