@@ -10,9 +10,9 @@ use super::embedded::executed_statement;
 use crate::UnanalyzedReason;
 use shardlab_advisor::input::{
     Parameterized, Slot, Statement, classify, extract_residual_values, has_unbalanced_brackets,
-    instantiate, is_application_query, parameterize,
+    inserted_bytes, instantiate, is_application_query, parameterize,
 };
-use shardlab_sql::parse::scanner::{Class, Scanner, Syntax, has_phrase, scan, starts_with_keyword};
+use shardlab_sql::parse::scanner::{Scanner, Syntax, has_phrase, scan, starts_with_keyword};
 
 /// The estimated memory of a `Slot`, with the allocation of its text.
 const SLOT_BYTES: usize = 64;
@@ -109,10 +109,7 @@ impl Action {
 
     /// The action of `EXECUTE name (arguments)`, given the text of the prepared statement.
     pub(super) fn of_execution(query: &str, arguments: &[String]) -> Self {
-        // Each argument may be used many times, which could multiply the size of the text.
-        let uses = scan(query).filter(|token| token.class == Class::Parameter).count();
-        let longest = arguments.iter().map(String::len).max().unwrap_or(0);
-        if uses.saturating_mul(longest) > super::MAX_MESSAGE_BYTES {
+        if inserted_bytes(query, arguments) > super::MAX_MESSAGE_BYTES {
             return Self::Unanalyzed(UnanalyzedReason::TooLarge);
         }
         match Self::of(&instantiate(query, arguments)) {

@@ -74,7 +74,7 @@ pub use redact::redact;
 pub use residue::extract_residual_values;
 use shardlab_sql::parse::scanner;
 pub use statement::{Statement, classify, has_unbalanced_brackets, is_application_query};
-pub use template::{Parameterized, Slot, instantiate, parameterize};
+pub use template::{Parameterized, Slot, inserted_bytes, instantiate, parameterize};
 pub(crate) use validate::validate;
 
 /// Errors are messages for the user.

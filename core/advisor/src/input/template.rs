@@ -45,10 +45,20 @@ pub struct Parameterized {
 /// Replaces each `$n` of a template. Those without an argument stay.
 #[must_use]
 pub fn instantiate(sql: &str, arguments: &[String]) -> String {
-    rewrite(sql, |token| {
-        let number: usize = token.text.strip_prefix('$')?.parse().ok()?;
-        arguments.get(number.checked_sub(1)?).cloned()
-    })
+    rewrite(sql, |token| argument_of(token, arguments).cloned())
+}
+
+/// The number of bytes that `instantiate` would insert. A template can use one long argument many
+/// times, so this may be far more than the size of both.
+#[must_use]
+pub fn inserted_bytes(sql: &str, arguments: &[String]) -> usize {
+    let inserted = scan(sql).filter_map(|token| argument_of(&token, arguments));
+    inserted.map(String::len).fold(0, usize::saturating_add)
+}
+
+fn argument_of<'a>(token: &Token<'_>, arguments: &'a [String]) -> Option<&'a String> {
+    let number: usize = token.text.strip_prefix('$')?.parse().ok()?;
+    arguments.get(number.checked_sub(1)?)
 }
 
 /// Replaces the tokens for which `replace` returns a text.
@@ -175,7 +185,11 @@ impl Builder {
             Class::Number if !self.context.keeps_number(rest.clone().map(|next| next.text)) => {
                 Some(Slot::Literal(token.text.into()))
             }
-            Class::Parameter => Some(Slot::Placeholder(token.text.into())),
+            // `$01` is `$1`. With a slot for each spelling, a value would be copied for each.
+            Class::Parameter => Some(Slot::Placeholder(match token.text.strip_prefix("$0") {
+                Some(digits) => format!("${}", digits.trim_start_matches('0')),
+                None => token.text.into(),
+            })),
             // The log has cut the statement short, so the value is unknown.
             Class::Unterminated => Some(self.anonymous_placeholder()),
             _ => self.slot_at_symbol(token, rest),

@@ -25,6 +25,8 @@ use shardlab_sql_datagen::{Population, to_cell};
 /// The mean number of calls per template, unless the total would exceed `MAX_CALLS`.
 const CALLS_PER_TEMPLATE: usize = 120;
 const MAX_CALLS: usize = 2_000;
+/// A longer argument of an example is not used, because every call would hold a copy of it.
+const MAX_EXAMPLE_BYTES: usize = 8 << 10;
 
 /// A call with the values that decide its place in the workload.
 struct DrawnCall {
@@ -59,7 +61,7 @@ pub(super) fn draw(
         let mut parameters = parameters(scope.sql(template), &mut population.values);
         let example = examples.get(&template).copied().into_iter().flatten();
         for (parameter, literal) in parameters.iter_mut().zip(example) {
-            if !parameter.is_array {
+            if !parameter.is_array && literal.len() <= MAX_EXAMPLE_BYTES {
                 parameter.fallback.clone_from(literal);
             }
         }

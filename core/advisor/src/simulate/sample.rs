@@ -14,10 +14,15 @@
 use super::scope::{ALL_TEMPLATES, Scope};
 use super::{arguments, labels, population, trace};
 use crate::Advisor;
+use crate::input::inserted_bytes;
 use crate::model::Call;
 use alloc::{borrow::Cow, format, string::String, vec::Vec};
 use shardlab_base::number::pluralize;
 use shardlab_sql_datagen::Population;
+
+/// The limit on the SQL of all calls together. The calls of a short share link can repeat a long
+/// template, and a template can repeat a long argument.
+const MAX_SQL_BYTES: usize = 64 << 20;
 
 /// The size of a sample.
 #[derive(Clone, Copy)]
@@ -43,6 +48,21 @@ pub(super) struct SampledCall {
     pub(super) inserted: Vec<RowPosition>,
     /// Whether such a row may exist already, as when the sample lacks the DELETE before it.
     pub(super) may_conflict: bool,
+}
+
+/// The first transactions, as many as fit in `MAX_SQL_BYTES` once their arguments are filled in.
+fn within_size_limit(
+    scope: &Scope<'_>,
+    transactions: Vec<Vec<SampledCall>>,
+) -> Vec<Vec<SampledCall>> {
+    let mut total_bytes = 0_usize;
+    let mut fits = |SampledCall { call, .. }: &SampledCall| {
+        let sql = scope.sql(call.template);
+        let bytes = inserted_bytes(sql, &call.arguments).saturating_add(sql.len());
+        total_bytes = total_bytes.saturating_add(bytes);
+        total_bytes <= MAX_SQL_BYTES
+    };
+    transactions.into_iter().take_while(|calls| calls.iter().all(&mut fits)).collect()
 }
 
 /// A small database and a workload for it, independent of any design.
@@ -73,7 +93,7 @@ impl<'a> Sample<'a> {
         let mut population = population::empty(&scope, limits.rows);
         let mut transactions;
         if advisor.input.workload.is_traced {
-            transactions = trace::draw(&scope, log, limits);
+            transactions = within_size_limit(&scope, trace::draw(&scope, log, limits));
             if advisor.input.workload.has_keyed_pseudonyms {
                 labels::substitute(&scope, &mut transactions);
             }
@@ -81,7 +101,8 @@ impl<'a> Sample<'a> {
             population.fill();
         } else {
             population.fill();
-            transactions = arguments::draw(&scope, &mut population, limits.calls);
+            let drawn = arguments::draw(&scope, &mut population, limits.calls);
+            transactions = within_size_limit(&scope, drawn);
             // `fill` ends by adding missing parents, but the INSERTs have since reserved more rows.
             population.settle();
         }
