@@ -10,7 +10,7 @@
 use serde::{Deserialize, Serialize};
 use shardlab_base::text::token::{BLOCK_QUOTE, Token, tokenize};
 use shardlab_lab_program::view_model::{line_that_closes_block, with_blocks};
-use shardlab_runtime::session::with_seed;
+use shardlab_runtime::session::{MAX_SOURCE_BYTES, with_seed};
 
 use crate::markdown::Section;
 use crate::{Files, LIBRARY_FOLDER};
@@ -40,7 +40,7 @@ impl Test {
         files: &Files,
     ) -> Result<Self, String> {
         let fence = section.only_fence("lab")?;
-        let statements = Includes { folder, files, open_files: Vec::new() }
+        let statements = Includes { folder, files, open_files: Vec::new(), included_bytes: 0 }
             .expand(fence.code.trim_start())
             .and_then(|statements| validate(&statements).map(|()| statements))
             .map_err(|message| fence.error(message))?;
@@ -107,6 +107,9 @@ struct Includes<'f> {
     files: &'f Files,
     /// The paths of the files that are being expanded, outermost first.
     open_files: Vec<&'f str>,
+    /// The size of all files that have been included, which grows exponentially if each of them
+    /// includes the next one twice.
+    included_bytes: usize,
 }
 
 impl Includes<'_> {
@@ -132,6 +135,10 @@ impl Includes<'_> {
         }
         if let Some(line) = line_that_closes_block(text) {
             return Err(format!("line {line} of {path} must not begin with `{BLOCK_QUOTE}`"));
+        }
+        self.included_bytes += text.len();
+        if self.included_bytes > MAX_SOURCE_BYTES {
+            return Err(format!("the included files exceed {MAX_SOURCE_BYTES} bytes at {path}"));
         }
         self.open_files.push(path);
         let expanded = self.expand(text);

@@ -29,7 +29,7 @@ use serde::Deserialize;
 use shardlab_base::hash::fnv1a_64;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::parse;
-use shardlab_runtime::session::with_seed;
+use shardlab_runtime::session::{MAX_SOURCE_BYTES, with_seed};
 
 pub use actions::{Action, ActionsControl, MessageTarget, Move, message_moments};
 pub use control::{Control, Input};
@@ -244,6 +244,9 @@ impl Task {
             text = fill_numbers(&text);
             text = control.fill(&text, &control.value(answer))?;
         }
+        if text.len() > MAX_SOURCE_BYTES {
+            return Err("This answer makes the scenario too long.".into());
+        }
         // Grading pairs verdicts with goals by position.
         if count_expectations(&text) != self.goals.len() {
             return Err(MISPLACED_EXPECTATION.into());
@@ -295,8 +298,15 @@ const MAX_NONCE: u64 = 999;
 const MISPLACED_EXPECTATION: &str = "a task's expectations belong in `goals`";
 
 /// Replaces `${name}` in `template`.
+///
+/// A replacement may repeat other placeholders, so the text could grow exponentially. Replacing
+/// therefore stops once the text is too long for a scenario.
 fn substitute(template: &str, name: &str, replacement: &str) -> String {
-    template.replace(&format!("${{{name}}}"), replacement)
+    if template.len() > MAX_SOURCE_BYTES {
+        return template.to_owned();
+    }
+    let max_replacements = MAX_SOURCE_BYTES / replacement.len().max(1) + 1;
+    template.replacen(&format!("${{{name}}}"), replacement, max_replacements)
 }
 
 /// The words of a list that is separated by commas or spaces.

@@ -213,3 +213,13 @@ fn multiplier_in_the_unit_is_not_applied_twice() {
         assert_eq!(estimate.parse(text), Ok(2000.0), "{text}");
     }
 }
+
+#[test]
+fn substitution_stops_once_the_text_is_too_long_for_a_scenario() {
+    let replacement = "${x}".repeat(100);
+    let mut text = "${x}".to_owned();
+    for _ in 0..4 {
+        text = substitute(&text, "x", &replacement);
+    }
+    assert!((MAX_SOURCE_BYTES + 1..2 * MAX_SOURCE_BYTES).contains(&text.len()));
+}

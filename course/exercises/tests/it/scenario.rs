@@ -53,6 +53,7 @@ fn included_files_must_fit_into_a_block() {
     for (text, expected) in [
         ("// include client.js", "lib/client.js includes itself"),
         ("\n\"\"\"", "line 2 of lib/retry.js must not begin with"),
+        (&"// Padding.\n".repeat(30_000), "the included files exceed"),
     ] {
         let files = edited("lib/retry.js", "function retry() {}", text);
         let error = Exercise::parse("00-echo", &files).unwrap_err();
