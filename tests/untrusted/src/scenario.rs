@@ -8,8 +8,8 @@ use shardlab::scenario::{self as language, ParsedScenario, Scenario, decode_link
 use shardlab::session::{Limits, MAX_SOURCE_BYTES, Session};
 
 /// A run is computed in at most this many steps, each of about `EVENTS_PER_STEP` events.
-const MAX_STEPS: usize = 16;
-const EVENTS_PER_STEP: u32 = 250;
+const MAX_STEPS: usize = 20;
+const EVENTS_PER_STEP: u32 = 500;
 /// The speed at which the fake clock of the execution budget assumes that SQL runs.
 const ROWS_PER_MILLISECOND: u32 = 10;
 

@@ -32,6 +32,8 @@ const PLACEMENT_DEPENDENT: [&str; 19] = [
     "show",
 ];
 
+const ROW_GENERATORS: [&str; 2] = ["generate_series", "recursive"];
+
 /// An empty cluster with tight resource limits.
 pub(crate) fn cluster(shards: usize, dialect: Dialect) -> Cluster {
     Cluster::new(Settings {
@@ -50,19 +52,19 @@ pub fn sql(input: &[u8]) {
     let dialect = if text.starts_with("-- sqlite") { Dialect::Sqlite } else { Dialect::Postgres };
     let (mut single, mut sharded) = (cluster(1, dialect), cluster(3, dialect));
     let mut is_comparable = true;
-    // Each line is parsed alone, so that a syntax error does not hide the rest of the script.
-    for line in text.split_inclusive(";\n") {
-        let lowercase = line.to_lowercase();
+    // Each line that ends a statement ends a batch, so that a syntax error does not hide the rest.
+    for batch in text.split_inclusive(";\n") {
+        let lowercase = batch.to_lowercase();
         is_comparable &= !PLACEMENT_DEPENDENT.iter().any(|fragment| lowercase.contains(fragment));
-        for statement in parse_checked(line, dialect) {
-            let reply = run_checked(&mut sharded, statement.clone(), line);
+        for statement in parse_checked(batch, dialect) {
+            let reply = run_checked(&mut sharded, statement.clone(), batch);
             if !is_comparable {
                 continue;
             }
-            match (run_checked(&mut single, statement, line), reply) {
+            match (run_checked(&mut single, statement, batch), reply) {
                 (Ok(expected), Ok(reply)) => {
-                    assert_eq!(reply.command_tag, expected.command_tag, "{line}");
-                    assert_eq!(reply.rows.len(), expected.rows.len(), "{line}");
+                    assert_eq!(reply.command_tag, expected.command_tag, "{batch}");
+                    assert_eq!(reply.rows.len(), expected.rows.len(), "{batch}");
                 }
                 (Err(_), Err(_)) => {}
                 // Limits apply per node, and a plan may skip the row on which an expression fails.
@@ -100,6 +102,11 @@ fn run_checked(cluster: &mut Cluster, statement: Statement, text: &str) -> SqlRe
 pub fn dump(input: &[u8]) {
     let texts: Result<Vec<_>, _> = crate::parts(input).into_iter().map(str::from_utf8).collect();
     let Ok(texts) = texts else { return };
+    // The importer runs statements under the engine's default limits, which allow minutes of work.
+    let generates_rows = |text: &&str| ROW_GENERATORS.iter().any(|word| text.contains(word));
+    if texts.iter().any(generates_rows) {
+        return;
+    }
     let _ = needs_import(texts[0]);
     let script = import_files(&texts).sql;
     let statements = parse::parse(&script, Dialect::Postgres)
