@@ -17,7 +17,11 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 fn run(target: fn(&[u8]), name: &str, input: impl Into<Vec<u8>>) {
     let (input, (finished, wait)) = (input.into(), mpsc::channel());
     let thread = thread::Builder::new().name(name.into()).stack_size(STACK_BYTES);
-    thread.spawn(move || finished.send(target(&input))).unwrap();
+    let call_target = move || {
+        target(&input);
+        finished.send(())
+    };
+    thread.spawn(call_target).unwrap();
     assert_eq!(wait.recv_timeout(TIMEOUT), Ok(()), "{name}");
 }
 
