@@ -2,7 +2,7 @@
 //!
 //! libFuzzer changes single bytes, which in a scenario or a SQL script nearly always gives a syntax
 //! error. Most bugs lie behind the parser, so half of the mutations here keep the syntax intact.
-//! They replace a number with an extreme one, or copy a word or a line, possibly from another input.
+//! They replace a number with an extreme one, or copy a word or a line from any input.
 //!
 //! For example, `at 1s crash n3` may become `at 4294967296s crash n3` or `at 1s restart n3`.
 

@@ -60,7 +60,7 @@ fn advise(input: Input, options: Options) {
     saved.into_routed().expect("a saved design is consistent");
 }
 
-/// Does what `shardlab record --design` does. Each part is also read as a file of accepted findings.
+/// Does what `shardlab record --design` does. Each part is also read as accepted findings.
 fn route(design: SavedDesign, parts: &[&[u8]]) {
     let Ok(design) = design.into_routed() else { return };
     let (mut tally, mut transaction) = (Tally::default(), TransactionLog::default());

@@ -1,8 +1,8 @@
 //! `cargo xtask fuzz`: runs the targets of `tests/fuzz` with cargo-fuzz.
 //!
 //! A fuzzer mutates inputs, and keeps those that reach new code in its *corpus*. From nothing, it
-//! would take hours to find one valid scenario. Each target therefore starts from *seeds*, which are
-//! files of this repository, and has a *dictionary* of the keywords in its reader's source code.
+//! would take hours to find one valid scenario. Each target therefore starts from *seeds*, which
+//! are files of this repository, and has a *dictionary* of the keywords in its reader's source.
 
 use std::collections::BTreeSet;
 use std::fs;
