@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use anyhow::Result;
 use clap::Parser;
 
-use task::{bench, build, post_build, release, test};
+use task::{bench, build, fuzz, post_build, release, test};
 
 /// Development commands for Shardlab. Each installs the tools it needs into ~/.cache/shardlab.
 #[derive(Parser)]
@@ -40,6 +40,8 @@ enum Task {
     Test(test::Options),
     /// Run the benchmarks, and write their results into `docs/benchmarks.md`.
     Bench(bench::Options),
+    /// Fuzz the readers of untrusted input with cargo-fuzz.
+    Fuzz(fuzz::Options),
     /// Take screenshots of the page, narrow and wide, light and dark.
     #[command(alias = "look", disable_help_flag = true)]
     Screenshots {
@@ -82,6 +84,7 @@ fn main() -> Result<()> {
         Task::Release(step) => release::run(step),
         Task::Test(options) => test::run(&options),
         Task::Bench(options) => bench::run(&options),
+        Task::Fuzz(options) => fuzz::run(&options),
         Task::Screenshots { args } => task::screenshots(&args),
         Task::Previews { all } => task::previews(all),
         Task::Animation { dist } => task::animation(dist),

@@ -28,7 +28,7 @@ pub enum TpchError {
     Statement(#[from] StatementError),
     #[error(transparent)]
     ShardCount(#[from] ShardCountError),
-    #[error("expected a scale factor from 0.01 to 0.4, found {0}")]
+    #[error("expected a scale factor from 0.01 to 1, found {0}")]
     Scale(f64),
     #[error("cannot load table `{table}`: {error}")]
     Load { table: &'static str, error: SqlError },
@@ -61,7 +61,7 @@ pub enum ShardKey {
 /// Arguments of `shardlab conformance tpch`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct TpchArgs {
-    /// The scale factor, from 0.01 (60,000 line items) to 0.4.
+    /// The scale factor, from 0.01 (60,000 line items) to 1.
     #[arg(long, default_value_t = 0.01)]
     pub scale: f64,
     /// Number of shards.
@@ -83,7 +83,7 @@ fn lines(rows: impl Iterator<Item = impl Display>) -> String {
 
 /// Generates the same rows as dbgen.
 pub fn generate(scale: f64) -> Result<Tables, TpchError> {
-    if !(0.01..=0.4).contains(&scale) {
+    if !(0.01..=1.0).contains(&scale) {
         return Err(TpchError::Scale(scale));
     }
     macro_rules! rows {
