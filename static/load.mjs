@@ -11,6 +11,8 @@ const progressBar = document.getElementById("shell-progress");
 const STALL_TIMEOUT_MS = 6000;
 /** The download of a part fails after this long without data, so that the user can retry it. */
 const PART_TIMEOUT_MS = 30000;
+/** Files are saved for offline use once no request has completed for this long. */
+const SAVE_DELAY_MS = 500;
 const CACHE_TIMEOUT_MS = 3000;
 
 function element(tag, properties, ...children) {
@@ -214,14 +216,20 @@ async function saveForOffline() {
   const usedFiles = () => performance.getEntriesByType("resource").map((entry) => entry.name);
   const save = () => {
     // Leave the connection to a part that the user is waiting for.
-    if (batch) return void setTimeout(save, 500);
+    if (batch) return saveSoon();
     const wantsAll = !location.hash && !document.documentElement.dataset.embed && !navigator.connection?.saveData;
     serviceWorker.controller?.postMessage({ files: usedFiles(), wantsAll });
   };
+  let timer;
+  const saveSoon = () => {
+    clearTimeout(timer);
+    timer = setTimeout(save, SAVE_DELAY_MS);
+  };
   serviceWorker.onmessage = ({ data: saved }) => (document.documentElement.dataset.offline = saved);
-  serviceWorker.oncontrollerchange = save;
-  addEventListener("hashchange", save);
-  setTimeout(save, 500);
+  serviceWorker.oncontrollerchange = saveSoon;
+  addEventListener("hashchange", saveSoon);
+  // A request is listed only once it has completed, which may be after the service worker has taken over.
+  new PerformanceObserver(saveSoon).observe({ type: "resource", buffered: true });
 }
 
 async function start() {

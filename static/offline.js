@@ -5,8 +5,6 @@
 // only if a page asks for the whole site (see `saveForOffline` in load.mjs).
 
 const CACHE_NAME = `shardlab-page-${BUILD}`;
-/** An empty entry which records that the visitor has asked for the whole site. The next build then saves all of it too. */
-const WANTS_ALL = "./wants-all";
 
 /** Time to wait for the network before serving the cached page. */
 const NETWORK_TIMEOUT_MS = 4000;
@@ -21,17 +19,18 @@ const addMissing = async (cache, files) => {
   await Promise.all([...missing].map((url) => cache.add(new Request(url, { priority: "low" }))));
 };
 
-const saveAll = async (cache) => {
-  await cache.put(WANTS_ALL, new Response());
-  await addMissing(cache, FILES);
-};
+/** The names of the caches of all builds, oldest first. */
+const buildCaches = async () => (await caches.keys()).filter((name) => name.startsWith("shardlab-page-"));
 
 const precache = async () => {
   const cache = await caches.open(CACHE_NAME);
   // The page's URL is fixed, so revalidate it.
   const page = await fetch("./", { cache: "no-cache" });
   if (!(await page.clone().text()).includes(BUILD)) throw new Error("the server has a different build; a deployment may be in progress");
-  await ((await caches.match(WANTS_ALL)) ? saveAll(cache) : addMissing(cache, STARTUP_FILES));
+  // Whatever opened offline before an update must do so afterwards. The files of two builds do not correspond, so an update
+  // has to save them all.
+  const isUpdate = (await buildCaches()).some((name) => name !== CACHE_NAME);
+  await addMissing(cache, isUpdate ? FILES : STARTUP_FILES);
   await cache.put("./", page);
 };
 
@@ -43,8 +42,7 @@ oninstall = (event) => {
 onactivate = (event) => {
   const deleteOldCaches = async () => {
     // Keep the previous build's cache too: an open tab may still request its files.
-    const builds = (await caches.keys()).filter((name) => name.startsWith("shardlab-page-"));
-    await Promise.all(builds.slice(0, -2).map((name) => caches.delete(name)));
+    await Promise.all((await buildCaches()).slice(0, -2).map((name) => caches.delete(name)));
     await clients.claim();
   };
   event.waitUntil(deleteOldCaches());
@@ -58,7 +56,7 @@ onmessage = (event) => {
   const { files, wantsAll } = event.data;
   const save = async () => {
     const cache = await caches.open(CACHE_NAME);
-    await (wantsAll ? saveAll(cache) : addMissing(cache, files));
+    await addMissing(cache, wantsAll ? FILES : files);
     event.source.postMessage(wantsAll ? "all" : "used");
   };
   // After a failure, the page's next message tries again.

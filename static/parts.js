@@ -8,10 +8,14 @@
 async function fetch(requested) {
   const name = requested.pathname.split("/").pop();
   const url = new URL(`${PARTS_DIR}/${name}`, import.meta.url);
-  const inWorker = async () => {
-    const response = await globalThis.fetch(url);
-    if (!response.ok) throw new Error(`the server answered with status ${response.status}`);
-    return response.arrayBuffer();
+  const inWorker = async (cache = "default") => {
+    const response = await globalThis.fetch(url, { cache });
+    if (response.status === 404) throw new Error("the site may have been updated, so reload the page");
+    const bytes = await response.arrayBuffer();
+    if (response.ok && bytes.byteLength === PART_SIZES[name]) return bytes;
+    // Each job gets a new worker, so this is the only chance to replace a damaged copy in a cache.
+    if (cache === "default") return inWorker("reload");
+    throw new Error(response.ok ? "the file is incomplete or damaged" : `the server answered with status ${response.status}`);
   };
   const recordFailure = (error) => {
     globalThis.shardlabDownloadFailure = `The download failed: ${error.message}.`;

@@ -1,8 +1,9 @@
 //! The Shardlab page: the application with all labs registered.
 //!
-//! This is the only crate of the page that names the labs, which it does in `labs`, and
-//! `parts` explains how they are downloaded separately. The same wasm module also runs inside web workers, whose jobs are in `worker`. `console`, `bench` and
-//! `preview` export functions to JavaScript. `web/README.md` has a map of the other crates.
+//! This is the only crate of the page that names the labs, which it does in `labs`. `parts` explains
+//! how they are downloaded separately. The same wasm module also runs inside web workers, whose jobs
+//! are in `worker`. `console`, `bench` and `preview` export functions to JavaScript.
+//! `web/README.md` has a map of the other crates.
 
 pub mod bench;
 pub mod console;

@@ -57,16 +57,16 @@ impl LazyPage {
     fn open(self, url_state: ReadSignal<UrlState>) -> AnyView {
         after_downloads(
             move || self.download.if_missing(),
-            |status| loading_page(status, /* preview */ None),
+            |status| loading_page(status, /* details */ None),
             move || (self.view)(url_state).into_any(),
         )
     }
 }
 
-/// What a route shows while its code arrives.
-fn loading_page(status: AnyView, preview: Option<AnyView>) -> AnyView {
+/// The page shown while a route's code downloads.
+fn loading_page(status: AnyView, details: Option<AnyView>) -> AnyView {
     let header = (!url::current().embed).then(|| view! { <SiteHeader /> });
-    view! { <div class="gallery-page">{header}<main class="shell-body">{status}{preview}</main></div> }
+    view! { <div class="gallery-page">{header}<main class="shell-body">{status}{details}</main></div> }
         .into_any()
 }
 
@@ -178,7 +178,16 @@ fn LabRoute(url_state: ReadSignal<UrlState>, preview: ViewFn) -> impl IntoView {
             url_state.track();
             shardlab_ui::shell::show_link_preview();
         });
-        loading_page(status, Some(preview.read_value().run()))
+        // The style sheet shows the text only if the download has failed.
+        let text = move || resolve_link(&url_state.read().encoded_scenario).text;
+        let details = view! {
+            <label class="download-scenario">
+                "Your scenario"
+                <textarea readonly prop:value=text></textarea>
+            </label>
+            {preview.read_value().run()}
+        };
+        loading_page(status, Some(details.into_any()))
     };
     let scenario = move || view! { <OpenScenario url_state on_other_scenario=reopen /> }.into_any();
     view! {

@@ -25,7 +25,7 @@ pub struct Labs {
     pub entries: &'static [&'static LabEntry],
 }
 
-/// What the application knows about a lab before it has downloaded it.
+/// A lab's metadata, which is available before its download.
 pub struct LabEntry {
     /// The lab's entry in [`Labs::simulation_registry`].
     pub registration: Registration,
@@ -47,8 +47,8 @@ impl LabEntry {
 
 impl Labs {
     /// The views of the lab with this index in `entries`. A lab that has not been downloaded
-    /// contributes nothing. This is not reactive: a lab arrives only for a changed scenario, so read
-    /// it in a closure that tracks the player's text.
+    /// contributes nothing. This is not reactive. A scenario comes to need another lab only through
+    /// an edit, so read it in a closure that tracks the player's text.
     #[must_use]
     pub fn view(&self, index: usize) -> &'static LabUi {
         (self.entries[index].views)().unwrap_or(&LabUi::DEFAULT)

@@ -52,7 +52,7 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     let html = add_exercise_files(dist, &html)?;
 
     let listing = list_files(dist, &index, &html)?;
-    // These come after the listing, because a page that is saved for offline use has no wait to fill.
+    // Link previews are not listed for offline use, because a cached page loads at once.
     let link_previews_url = write_link_previews(dist, &previews)?;
     let FileListing { main_module_bytes, build_id, .. } = &listing;
     let attributes = format!(

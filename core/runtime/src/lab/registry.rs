@@ -164,6 +164,10 @@ impl LabCode {
             series: |keyword, clusters, now| {
                 let lab_metrics: Vec<&L::Metrics> =
                     clusters.iter().filter_map(|metrics| metrics.get::<L>()).collect();
+                // The result must not depend on which labs without a cluster have been loaded.
+                if lab_metrics.is_empty() {
+                    return None;
+                }
                 L::Metrics::series(keyword, &lab_metrics, now)
             },
             plan_precomputation: |scenario, files, previous| {

@@ -82,6 +82,23 @@ impl StageLayout {
     }
 }
 
+/// The indices of the labs that have layers on the stage. Rebuilding the layers drops the keyboard
+/// focus, so the list changes only if an edit requires a lab that it lacks.
+fn watch_drawn_labs(player: Player) -> Memo<Vec<usize>> {
+    Memo::new(move |previous: Option<&Vec<usize>>| {
+        player.text.track();
+        let loaded = player.labs.loaded();
+        let is_used =
+            |lab: &usize| player.read(|session| player.labs.view(*lab).is_used_by(session));
+        match previous {
+            Some(drawn) if loaded.iter().all(|lab| drawn.contains(lab) || !is_used(lab)) => {
+                drawn.clone()
+            }
+            _ => loaded,
+        }
+    })
+}
+
 #[component]
 pub fn Stage(
     player: Player,
@@ -110,9 +127,8 @@ pub fn Stage(
         });
         StageContext { player, thumbnail, clusters, cluster_bounds }
     };
-    let loaded_labs = player.watch_text(move |_| player.labs.loaded());
+    let drawn_labs = watch_drawn_labs(player);
     let (width, height) = (move || size.get().width, move || size.get().height);
-    // The layers are built once, and again only if an edit has made another lab arrive.
     let layers = move |loaded: Vec<usize>| {
         let layers_of = |index| {
             let lab_ui = player.labs.view(index);
@@ -138,7 +154,7 @@ pub fn Stage(
     };
     view! {
         <div class="stage" class:small=thumbnail node_ref=stage_ref data-role="stage">
-            <For each=move || [loaded_labs.get()] key=Clone::clone children=layers />
+            <For each=move || [drawn_labs.get()] key=Clone::clone children=layers />
             <Sheets player=player thumbnail=thumbnail margins=sheet_margins />
             <Show when=move || !thumbnail><EmptyStage player=player /></Show>
             <SimulationProgress player=player />

@@ -100,6 +100,14 @@ fn DownloadStatus(download: Download, on_loaded: Callback<()>) -> impl IntoView 
     };
     start();
     let has_failed = move || failure.read().is_some();
+    // The button stays during a second attempt, so that it keeps the keyboard focus.
+    let offers_retry =
+        Memo::new(move |offered: Option<&bool>| offered == Some(&true) || has_failed());
+    let retry = move |()| {
+        if failure.read_untracked().is_some() {
+            start();
+        }
+    };
     let sentence = move || failure.get().unwrap_or_else(|| format!("Loading {} …", download.name));
     view! {
         <div class="download-status" class:failed=has_failed data-role="download">
@@ -107,9 +115,8 @@ fn DownloadStatus(download: Download, on_loaded: Callback<()>) -> impl IntoView 
                 <span style:transform=move || format!("scaleX({})", fraction.get())></span>
             </span>
             <p role="status">{sentence}</p>
-            <Show when=has_failed>
-                <Button label="Retry" class="main" data_role="retry-download"
-                    on_press=move |()| start() />
+            <Show when=move || offers_retry.get()>
+                <Button label="Retry" class="main" data_role="retry-download" on_press=retry />
             </Show>
         </div>
     }

@@ -86,7 +86,6 @@ pub const UI: LabUi = LabUi {
     },
     declaration_sheets: Some(tables::sheets),
     supports_key_lookup: true,
-    // Offered to the user when the scenario declares no placement.
     ..LabUi::DEFAULT
 };
 

@@ -93,7 +93,6 @@ pub const UI: LabUi = LabUi {
     node_details: inspector::node_details,
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
-    // Offered as a first line when the scenario declares no cluster.
     ..LabUi::DEFAULT
 };
 

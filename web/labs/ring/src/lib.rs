@@ -45,7 +45,6 @@ pub const UI: LabUi = LabUi {
     // Events offered by the "run until" control, which plays up to the next such event.
     run_until_suggestions: &["joined", "crash", "lost", "left", "suspected", "replaced"],
     supports_key_lookup: true,
-    // Suggested to the user as a starting point for a scenario.
     ..LabUi::DEFAULT
 };
 

@@ -37,7 +37,6 @@ pub const UI: LabUi = LabUi {
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
     // Metrics are shown as of the playback position rather than for the whole run.
     has_live_metrics: true,
-    // Suggested to the user as a starting point for a scenario.
     ..LabUi::DEFAULT
 };
 

@@ -14,7 +14,7 @@ use shardlab_ui::views::chart::Chart;
 #[component]
 pub fn TimeSeriesCharts(player: Player) -> impl IntoView {
     let metrics = Memo::new(move |_| {
-        // An edit can make another lab arrive.
+        // An edit can require another lab.
         player.text.track();
         plotted_metrics(player.labs)
     });
