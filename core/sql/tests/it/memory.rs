@@ -102,6 +102,36 @@ fn a_statement_that_needs_too_much_memory_fails_and_changes_nothing() {
     assert!(wrong.is_empty(), "{wrong:#?}");
 }
 
+/// Each read of a packed row allocates its strings anew, so a join can multiply them.
+#[test]
+fn strings_that_are_decoded_from_packed_rows_are_charged() {
+    let mut cluster = small_cluster(1);
+    reply(
+        &mut cluster,
+        "create table u (id int primary key, k int, s text);
+         insert into u select i, i % 30, repeat('x', 1900) || i from generate_series(1, 600) i",
+    );
+    let pairs = "from u a join u b on a.k = b.k";
+    assert_eq!(rows(&mut cluster, &format!("select count(*) {pairs}")), ["12000"]);
+    for sql in [
+        format!("select max(q.s) from u c left join (select a.s, b.id {pairs}) q on q.id = c.id"),
+        format!("select count(*) from (select 1 {pairs} group by a.s, b.id) groups"),
+    ] {
+        let state = cluster.run(&sql).err().map(|error| error.state);
+        assert_eq!(state, Some(SqlState::OutOfMemory), "{sql}");
+    }
+}
+
+/// Vectorized execution would need too much memory for these, so they must run row by row.
+#[test]
+fn very_wide_expressions_give_their_answers_within_the_budget() {
+    let mut cluster = small_cluster(1);
+    let greatest = format!("select max(greatest({})) from t", repeated("a + #", 300));
+    assert_eq!(rows(&mut cluster, &greatest), ["1300"]);
+    let sets = repeated("a + 130000 in (select 130000 + #)", 40).replace(", ", " or ");
+    assert_eq!(rows(&mut cluster, &format!("select count(*) from t where {sets}")), ["40"]);
+}
+
 #[test]
 fn generated_columns_and_index_keys_are_charged_to_the_insert() {
     for definition in [

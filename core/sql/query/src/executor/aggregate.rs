@@ -225,6 +225,7 @@ impl Executor<'_> {
                 };
                 if group.is_new {
                     groups.grow(self, aggregate, 1)?;
+                    self.charge_group_key(keys.key(group.id))?;
                 }
                 state_offset = group.id * aggregate.calls.len();
             }

@@ -47,6 +47,15 @@ const UNKNOWN_CODE: i64 = -1;
 /// The code of the value in `Level::first_values` for the key's prefix.
 const FIRST_VALUE_CODE: i64 = -2;
 
+fn max_direct_slots(expected_keys: u64) -> u64 {
+    (expected_keys * MAX_DIRECT_SLOTS_PER_KEY).clamp(CACHED_DIRECT_SLOTS, MAX_DIRECT_SLOTS)
+}
+
+/// The most memory that the direct-address table for this many keys can take.
+pub(super) fn max_direct_bytes(key_count: usize) -> u64 {
+    max_direct_slots(key_count as u64) * size_of::<u32>() as u64
+}
+
 /// Maps keys to consecutive IDs. NULL equals NULL.
 #[derive(Clone, Debug, Default)]
 pub(super) struct BatchInterner {
@@ -170,9 +179,7 @@ impl Level {
     fn insert(&mut self, code: i64, prefix: Prefix, rows: usize) -> u32 {
         let id = self.id_count;
         self.id_count += 1;
-        let expected_keys = u64::from(id).max(rows as u64);
-        let max_direct_slots =
-            (expected_keys * MAX_DIRECT_SLOTS_PER_KEY).clamp(CACHED_DIRECT_SLOTS, MAX_DIRECT_SLOTS);
+        let max_direct_slots = max_direct_slots(u64::from(id).max(rows as u64));
         // A negative code becomes huge as a `u64`, and so is hashed.
         if prefix == Prefix::DIRECT && (code as u64) < max_direct_slots {
             if self.direct.len() <= code as usize {

@@ -13,7 +13,9 @@
 //! For example, `SELECT sum(length(repeat('x', i))) …` holds one string at a time, however many
 //! rows it reads, whereas a row of 300 such strings holds them all.
 
+use super::column_vector::ColumnVector;
 use super::{Executor, OuterRow, PhysicalPlan, RowFlow, RowSink, report_progress};
+use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_value::memory::{ROW_BYTES, VALUE_BYTES, payload_bytes, row_bytes};
@@ -95,6 +97,28 @@ impl Executor<'_> {
     /// Charges `rows` rows that were copied into `columns` column vectors, and their index.
     pub(super) fn charge_vectors(&self, rows: usize, columns: usize) -> SqlResult<()> {
         self.charge_memory(rows as u64 * (ROW_BYTES + columns as u64 * VALUE_BYTES))
+    }
+
+    /// Copies the rows of `vector` to the end of `kept`, and charges the strings that only `kept`
+    /// will then hold. Reading a packed row allocates its strings anew, whereas those of other rows
+    /// belong to their table.
+    pub(super) fn keep_vector(
+        &self,
+        kept: &mut ColumnVector<'static>,
+        vector: &ColumnVector<'_>,
+    ) -> SqlResult<()> {
+        if let ColumnVector::Dictionary(_, Cow::Owned(entries)) = vector {
+            let unshared = entries.iter().filter(|entry| is_only_reference(entry));
+            self.charge_memory(unshared.map(payload_bytes).sum())?;
+        }
+        kept.append(vector);
+        Ok(())
+    }
+
+    /// Charges the strings and other contents of a new group's key.
+    pub(super) fn charge_group_key(&self, key: &[Value]) -> SqlResult<()> {
+        let bytes = key.iter().map(payload_bytes).sum();
+        if bytes == 0 { Ok(()) } else { self.charge_memory(bytes) }
     }
 
     /// Charges a key that was added to a hash table. The table's arrays grow by doubling, so they

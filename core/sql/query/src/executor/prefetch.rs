@@ -233,7 +233,7 @@ impl Executor<'_> {
     ) -> SqlResult<()> {
         self.charge_vectors(batch.len, columns.len())?;
         for (vector, column) in vectors.iter_mut().zip(columns) {
-            vector.append(&batch.column(*column));
+            self.keep_vector(vector, &batch.column(*column))?;
         }
         Ok(())
     }

@@ -189,7 +189,7 @@ impl Executor<'_> {
             let batch = self.filter_batch(&probe.filters, Batch::from_chunk(chunk))?;
             self.charge_vectors(batch.len, keys.len())?;
             for (vector, key) in keys.iter_mut().zip(&probe.keys) {
-                vector.append(&self.evaluate_vector(&key.build, &batch)?);
+                self.keep_vector(vector, &self.evaluate_vector(&key.build, &batch)?)?;
             }
             locations.extend((0..batch.len).map(|pos| RowLocation {
                 chunk: chunk_index,

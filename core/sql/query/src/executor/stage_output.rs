@@ -100,6 +100,11 @@ impl StageOutput {
             && self.rows.first().is_some_and(|row| row.len() == 1)
     }
 
+    /// Whether `set_index` has built its index yet.
+    pub(super) fn has_set_index(&self) -> bool {
+        self.hash_set.as_ref().is_some_and(|set| set.index.borrow().is_some())
+    }
+
     /// An index of the values of an indexable set, with which a whole batch can be tested.
     pub(super) fn set_index(&self) -> Option<RefMut<'_, JoinIndex>> {
         let RowSet { without_nulls, index, .. } = self.hash_set.as_ref()?;

@@ -20,6 +20,10 @@ use core::cmp::Ordering;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
 use shardlab_sql_value::{SqlResult, Type, Value};
 
+/// A call for a whole batch holds one vector for each argument, which is not charged to the memory
+/// budget. A call with more arguments than this is therefore evaluated row by row.
+const MAX_BATCH_ARGUMENTS: usize = 8;
+
 // A predicate yields one of these bytes per row. They are ordered so that AND is the minimum, OR is
 // the maximum, and NOT is the difference from `TRUE`.
 pub(super) const FALSE: u8 = 0;
@@ -212,6 +216,7 @@ impl Executor<'_> {
         }
         if let Expr::Call(function, args) = expr
             && !matches!(function, Function::Coalesce | Function::Sequence(_))
+            && args.len() <= MAX_BATCH_ARGUMENTS
             && !args.iter().all(is_constant)
             && !batch.reads_small_dictionary(expr)
         {

@@ -77,7 +77,7 @@ impl Executor<'_> {
             let mut vectors: Vec<_> = columns.iter().map(|pos| batch.column(*pos)).collect();
             vectors.extend(self.evaluate_vectors(&mut keys.iter().map(|key| &key.build), batch)?);
             for (column, vector) in collected.iter_mut().zip(&vectors) {
-                column.append(vector);
+                self.keep_vector(column, vector)?;
             }
             Ok(())
         })?;

@@ -8,6 +8,7 @@
 //! row. That includes a column with a small dictionary, for which it is faster to test the entries.
 
 use super::batch::Batch;
+use super::batch_interner::max_direct_bytes;
 use super::column_vector::ColumnVector;
 use super::evaluate::LONG_STRING_BYTES;
 use super::join_index::JoinIndex;
@@ -61,6 +62,12 @@ impl Executor<'_> {
         let output = self.stage_output(stage)?;
         if !output.has_indexable_set() || batch.reads_small_dictionary(operand) {
             return Ok(None);
+        }
+        if !output.has_set_index() {
+            // The index stays with the output, and can be large even for a single value.
+            let earlier_bytes = self.buffer_bytes();
+            self.charge_memory(max_direct_bytes(output.rows().len()))?;
+            self.keep_buffers_since(earlier_bytes);
         }
         let values = self.evaluate_vector(operand, batch)?;
         Ok(output.set_index().map(|mut set| test_membership(values, &mut set)))

@@ -133,7 +133,7 @@ impl Executor<'_> {
 
             groups.grow(self, aggregate, interner.len() - state_offsets.len())?;
             // IDs are assigned in order of appearance, so one pass finds each new group's key.
-            let mut row = 0;
+            let (mut row, earlier_key_values) = (0, groups.keys.len());
             while state_offsets.len() < interner.len() {
                 if ids[row] as usize == state_offsets.len() {
                     for vector in &vectors {
@@ -143,6 +143,7 @@ impl Executor<'_> {
                 }
                 row += 1;
             }
+            self.charge_group_key(&groups.keys[earlier_key_values..])?;
 
             // Look up each row's offset. Without grouping keys, all IDs and offsets are zero.
             let row_state_offsets =
