@@ -114,7 +114,11 @@ fn strings_that_are_decoded_from_packed_rows_are_charged() {
     let pairs = "from u a join u b on a.k = b.k";
     assert_eq!(rows(&mut cluster, &format!("select count(*) {pairs}")), ["12000"]);
     for sql in [
-        format!("select max(q.s) from u c left join (select a.s, b.id {pairs}) q on q.id = c.id"),
+        // Below a union, a scan builds no column vector that could own the strings.
+        format!(
+            "select count(*) from (select max(q.s) from u c
+             left join (select a.s, b.id {pairs}) q on q.id = c.id union all select 'a') both_sides"
+        ),
         format!("select count(*) from (select 1 {pairs} group by a.s, b.id) groups"),
     ] {
         let state = cluster.run(&sql).err().map(|error| error.state);
