@@ -207,8 +207,9 @@ async function showLinkPreview() {
 globalThis.shardlabShowLinkPreview = showLinkPreview;
 
 /**
- * Has the service worker keep each file that this page has used, so that the same page opens offline. A visit to the
- * start page saves the whole site, but a link does not, because its visitor may never want more than that one run.
+ * Has the service worker keep each file that this page has used, so that the same page opens offline. A visit to any
+ * page of the site saves all of it. A link to a scenario and an embedded page do not, because their visitor may never
+ * want more than that one run.
  */
 async function saveForOffline() {
   const { serviceWorker } = navigator;
@@ -217,7 +218,8 @@ async function saveForOffline() {
   const save = () => {
     // Leave the connection to a part that the user is waiting for.
     if (batch) return saveSoon();
-    const wantsAll = !location.hash && !document.documentElement.dataset.embed && !navigator.connection?.saveData;
+    const isScenarioLink = /^#(gallery=|\d+\.)/.test(location.hash);
+    const wantsAll = !isScenarioLink && !document.documentElement.dataset.embed && !navigator.connection?.saveData;
     serviceWorker.controller?.postMessage({ files: usedFiles(), wantsAll });
   };
   let timer;

@@ -88,7 +88,7 @@ pub(super) fn survives_storage_and_network_failures(
         ctx.notes.push("this engine has no service workers".to_owned());
         return Ok(());
     }
-    window.wait_until("navigator.serviceWorker.controller")?;
+    window.wait_until("document.documentElement.dataset.offline === 'all'")?;
     let request =
         |path| window.run_async("await fetch(arguments[0])", &[ctx.host_url(path).into()]);
     request(GO_OFFLINE)?;

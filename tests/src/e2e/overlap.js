@@ -25,6 +25,8 @@ const open = async (view) => {
   // Disable transitions.
   page.document.documentElement.style.setProperty("--transition-duration", "0ms");
   page.location.hash = `gallery=${name}&at=${at}${view}`;
+  // Until the page has seen the new link, the clock is that of the previous scenario.
+  await waitFrames(2);
   await until(() => clock()?.dataset.at === String(at));
   await waitFrames(2);
 };

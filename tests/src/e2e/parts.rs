@@ -20,7 +20,7 @@ const LOADED_PARTS: &str = r"return performance.getEntriesByType('resource')
 
 /// Whether the page under test is split. If not, this notes that the flow is skipped.
 fn is_split(ctx: &mut TestContext<'_>) -> Result<bool, String> {
-    ctx.open("#planner")?;
+    lab::open(ctx, RING_SCENARIO)?;
     let lists_parts = "return (await (await fetch('./offline.js')).text()).includes('/split_')";
     let is_split = ctx.window.run_async(lists_parts, &[])? == true;
     if !is_split {
@@ -98,7 +98,7 @@ pub(super) fn failed_download_is_retried(ctx: &mut TestContext<'_>) -> Result<()
         LabPage { ctx }.wait_for_text(DOWNLOAD, expected)?;
     }
     // The connection fails once the page has started, and is back before the user presses Retry.
-    ctx.open("#planner")?;
+    lab::open(ctx, RING_SCENARIO)?;
     set_connection(ctx, GO_OFFLINE)?;
     ctx.window.run(
         "window.isSameDocument = true; location.hash = arguments[0]",
