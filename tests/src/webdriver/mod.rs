@@ -287,9 +287,7 @@ impl Window {
             json!({ "type": "pointer", "id": format!("finger {number}"), "parameters": kind, "actions": steps })
         };
         let fingers: Vec<Value> = paths.iter().enumerate().map(finger).collect();
-        self.post("/actions", &json!({ "actions": fingers }))?;
-        // The driver would otherwise remember these fingers during the next gesture.
-        self.diagnostic_call("DELETE", "/actions", &Value::Null).map(drop)
+        self.post("/actions", &json!({ "actions": fingers })).map(drop)
     }
 
     /// Polls until there is a result. The timeout is extended, up to a limit, while the page keeps
