@@ -282,6 +282,10 @@ impl Window {
                     steps.push(json!({ "type": "pointerDown", "button": 0 }));
                 }
             }
+            // A finger that lifts while moving starts a fling, and the next tap would only stop that.
+            if path.len() > 1 {
+                steps.push(json!({ "type": "pause", "duration": 200 }));
+            }
             steps.push(json!({ "type": "pointerUp", "button": 0 }));
             let kind = json!({ "pointerType": "touch" });
             json!({ "type": "pointer", "id": format!("finger {number}"), "parameters": kind, "actions": steps })
