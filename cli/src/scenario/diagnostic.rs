@@ -8,6 +8,8 @@
 
 use std::ops::Range;
 
+use crate::terminal::printable;
+
 /// An error prevents a scenario from running, and a warning does not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Severity {
@@ -41,7 +43,8 @@ impl SourceDiagnostic<'_> {
         let column = self.text[line_start..start].chars().count();
         let width = self.text[start..end.min(line_end).max(start)].chars().count().max(1);
         let margin = " ".repeat(line_number.to_string().len());
-        let Self { file, message, .. } = self;
+        // A message may quote a decoded SQL literal, in which `E'\x1b'` has become a real escape.
+        let (file, message) = (self.file, printable(self.message));
         let severity = match self.severity {
             Severity::Warning => "warning",
             Severity::Error => "error",

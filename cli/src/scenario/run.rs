@@ -23,7 +23,7 @@ use super::report::{RunReport, open_validated, render_diagnostics, report_of};
 use super::vary;
 use crate::error::{BatchError, check_all};
 use crate::fs;
-use crate::terminal::{format_table, percentage_bar};
+use crate::terminal::{format_table, percentage_bar, printable_json};
 
 /// The greatest number of rows in the table of `--over-time`.
 const TIME_INTERVALS: usize = 20;
@@ -194,7 +194,11 @@ fn simulate_with_trace(
 }
 
 fn print(report: &RunReport, args: &RunArgs) {
-    if args.json { println!("{}", report.json()) } else { print!("{}", report.render(args.all)) }
+    if args.json {
+        println!("{}", printable_json(&report.json().to_string()))
+    } else {
+        print!("{}", report.render(args.all))
+    }
 }
 
 /// A table with a row per time interval, and two columns per cluster.

@@ -9,7 +9,7 @@ use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab::session::sweep::{ParameterSweep, SweepPoint};
 
-use crate::terminal::format_table;
+use crate::terminal::{format_table, printable};
 
 const REQUEST_METRICS: [&str; 4] = ["throughput", "p50", "p99", "failed"];
 const TXN_METRICS: [&str; 4] = ["throughput", "p50", "p99", "abort-rate"];
@@ -41,7 +41,7 @@ pub fn table(file: &str, text: &str) -> Option<String> {
             }
         }
     }
-    Some(format_table(&lines) + &errors)
+    Some(printable(&(format_table(&lines) + &errors)))
 }
 
 /// The metrics that suit the scenario. With several clusters, each metric has a column per cluster,

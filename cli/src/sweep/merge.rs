@@ -11,7 +11,7 @@
 use std::path::PathBuf;
 
 use super::summary::{SummaryError, SweepSummary};
-use crate::fs;
+use crate::{fs, terminal};
 
 /// Result files could not be merged.
 #[derive(Debug, thiserror::Error)]
@@ -122,9 +122,9 @@ pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
     }
     let summary = merge_files(parsed_files)?;
     if json {
-        println!("{}", summary.json());
+        println!("{}", terminal::printable_json(&summary.json().to_string()));
     } else {
-        print!("{}", summary.render());
+        print!("{}", terminal::printable(&summary.render()));
     }
     Ok(summary.all_recorded_passed() && summary.first_missing_seeds().is_empty())
 }

@@ -109,7 +109,7 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
             bar.inc(1);
             let line = line?.to_string();
             if args.json {
-                println!("{line}");
+                println!("{}", terminal::printable_json(&line));
             }
             lines.push(line);
             Ok(())

@@ -17,8 +17,8 @@ pub struct ControlCharacterError {
     character: char,
 }
 
-/// Checks that a stranger's text can be printed as it is. An escape sequence or a lone carriage
-/// return could hide a part of the output, and some terminals let one write to the clipboard.
+/// Checks that untrusted text can be printed as it is. An escape sequence or a lone carriage return
+/// could hide a part of the output, and in some terminals a sequence can write to the clipboard.
 pub fn ensure_printable(text: &str) -> Result<(), ControlCharacterError> {
     for (line, content) in (1..).zip(text.lines()) {
         let is_unsafe = |character: &char| character.is_control() && *character != '\t';
@@ -29,10 +29,27 @@ pub fn ensure_printable(text: &str) -> Result<(), ControlCharacterError> {
     Ok(())
 }
 
-/// Replaces the control characters other than line feeds, for output that untrusted code computed.
+/// Replaces each control character other than a line feed with a space. This suits text that an
+/// untrusted scenario or program has computed, which is too late to refuse.
 #[must_use]
 pub fn printable(text: &str) -> String {
     text.replace(|character: char| character.is_control() && character != '\n', " ")
+}
+
+/// Escapes the control characters that serialized JSON may still contain, without changing its
+/// value. JSON requires escapes only below U+0020, but a terminal also obeys U+009B, for example.
+#[must_use]
+pub fn printable_json(json: &str) -> String {
+    let mut escaped = String::with_capacity(json.len());
+    for character in json.chars() {
+        if character.is_control() && character > ' ' {
+            let escape = format!("\\u{:04x}", u32::from(character));
+            escaped.push_str(&escape);
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
 }
 
 /// A spinner with a label; silent where standard error is not a terminal.

@@ -64,6 +64,26 @@ fn a_report_prints_no_control_characters() {
 }
 
 #[test]
+fn a_diagnostic_prints_no_decoded_control_characters() {
+    let home = tempfile::tempdir().unwrap();
+    let scenario = "sql 1 shards\nann: run \"select interval E'\\x1b[2J'\"\n";
+    fs::write(&home.path().join("a.lab"), scenario).unwrap();
+    let CliRun { printed, .. } = shardlab(home.path(), "run a.lab");
+    assert!(printed.contains("interval: \" [2J\""), "{printed:?}");
+}
+
+#[test]
+fn json_escapes_computed_control_characters() {
+    let home = tempfile::tempdir().unwrap();
+    let scenario = "sql 1 shards\nann: run \"select chr(155)\"\nexpect result(ann) = 5\nend 3s\n";
+    fs::write(&home.path().join("a.lab"), scenario).unwrap();
+    for args in ["run a.lab --json", "sweep a.lab --seeds 0..1 --json"] {
+        let CliRun { printed, .. } = shardlab(home.path(), args);
+        assert!(printed.contains("\\u009b") && !printed.contains('\u{9b}'), "{args}: {printed:?}");
+    }
+}
+
+#[test]
 fn the_sql_server_warns_unless_it_listens_on_loopback() {
     let warns = |address: &str| Server::bind(address).unwrap().banner().contains("full access");
     assert!(warns("0.0.0.0:0") && !warns("127.0.0.1:0"));
