@@ -37,6 +37,9 @@ const MAX_DIRECT_SLOTS_PER_KEY: u64 = 64;
 const CACHED_DIRECT_SLOTS: u64 = 1 << 17;
 /// Limits the direct-address table to 64 MB.
 const MAX_DIRECT_SLOTS: u64 = 1 << 24;
+/// Only this many leading key columns get a direct-address table. One key can make such a table
+/// large, so a `GROUP BY` of 1,000 columns would otherwise take 500 MB for a single group.
+const MAX_DIRECT_LEVELS: usize = 2;
 /// The first codes after prefixes with lower IDs are hashed. With so few prefixes, the hash table
 /// stays in the CPU cache, and choosing between it and the array would cost a mispredicted branch.
 const MIN_ARRAY_PREFIX_ID: u32 = 1024;
@@ -89,6 +92,8 @@ struct Level {
     dictionary: KeyInterner,
     /// IDs indexed by code, for small non-NULL codes with prefix 0, as in the first column.
     direct: Vec<u32>,
+    /// Whether `direct` may be filled (see `MAX_DIRECT_LEVELS`).
+    allows_direct: bool,
     /// The first key that was inserted with each prefix, indexed by `Prefix::array_position`.
     first_keys: Vec<Bucket>,
     /// The values of those keys, if the column is not primitive. They bypass `dictionary`, so a
@@ -181,7 +186,7 @@ impl Level {
         self.id_count += 1;
         let max_direct_slots = max_direct_slots(u64::from(id).max(rows as u64));
         // A negative code becomes huge as a `u64`, and so is hashed.
-        if prefix == Prefix::DIRECT && (code as u64) < max_direct_slots {
+        if self.allows_direct && prefix == Prefix::DIRECT && (code as u64) < max_direct_slots {
             if self.direct.len() <= code as usize {
                 self.direct.resize(code as usize + 1, NO_ENTRY);
             }
@@ -354,14 +359,15 @@ fn primitive_type(vector: &ColumnVector<'_>) -> Option<PrimitiveType> {
 impl BatchInterner {
     /// An empty interner for keys like those in `vectors`, which hold one key column each.
     pub(super) fn new(vectors: &[ColumnVector<'_>], encoding: KeyEncoding) -> Self {
-        let level = |vector| Level {
+        let level = |(column, vector): (usize, _)| Level {
             primitive_type: match encoding {
                 KeyEncoding::Typed => primitive_type(vector),
                 KeyEncoding::Untyped => None,
             },
+            allows_direct: column < MAX_DIRECT_LEVELS,
             ..Level::default()
         };
-        Self { levels: vectors.iter().map(level).collect() }
+        Self { levels: vectors.iter().enumerate().map(level).collect() }
     }
 
     /// Whether the columns have the number and types that this interner was built for.
@@ -416,5 +422,22 @@ impl BatchInterner {
             level.extend_prefixes(&mut ids, &codes, /* nulls */ &[], on_missing);
         }
         ids
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{BatchInterner, ColumnVector, KeyEncoding, MAX_DIRECT_LEVELS, OnMissing};
+    use alloc::vec;
+    use shardlab_sql_value::Value;
+
+    #[test]
+    fn a_wide_key_has_few_direct_tables() {
+        let column = ColumnVector::from_values([130_000, 7, 130_000].map(Value::Integer).to_vec());
+        let vectors = vec![column; 20];
+        let mut interner = BatchInterner::new(&vectors, KeyEncoding::Typed);
+        assert_eq!(interner.key_ids(&vectors, 3, OnMissing::Insert), [0, 1, 0]);
+        let direct_levels = interner.levels.iter().filter(|level| !level.direct.is_empty());
+        assert_eq!(direct_levels.count(), MAX_DIRECT_LEVELS);
     }
 }

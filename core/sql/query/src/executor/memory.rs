@@ -115,6 +115,18 @@ impl Executor<'_> {
         Ok(())
     }
 
+    /// Charges the long strings that only `vector` holds, for as long as they are in use. Each read
+    /// of a packed row allocates its strings anew, so `concat(s, s, s)` holds three copies of every
+    /// string in the batch.
+    pub(super) fn charge_decoded_strings(&self, vector: &ColumnVector<'_>) -> SqlResult<()> {
+        if let ColumnVector::Dictionary(_, Cow::Owned(entries)) = vector {
+            for entry in entries.iter().filter(|entry| is_only_reference(entry)) {
+                self.track_if_long(entry)?;
+            }
+        }
+        Ok(())
+    }
+
     /// Charges the strings and other contents of a new group's key.
     pub(super) fn charge_group_key(&self, key: &[Value]) -> SqlResult<()> {
         let bytes = key.iter().map(payload_bytes).sum();
@@ -220,5 +232,29 @@ impl Executor<'_> {
         });
         self.restore_buffer_bytes(kept);
         flow
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::executor::batch::Batch;
+    use crate::executor::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter};
+    use crate::storage::{Chunk, RowStorage, StoredRow};
+    use alloc::vec::Vec;
+    use shardlab_sql_value::memory::MemoryBudget;
+    use shardlab_sql_value::{Dialect, Row, Value};
+
+    #[test]
+    fn a_vector_is_charged_for_decoded_strings_but_not_for_shared_ones() {
+        let row = Row::from([Value::text(&"x".repeat(1_000))]);
+        let column = PhysicalExpr::Column(ColumnSlot::Local(0));
+        for (storage, should_fit) in [(RowStorage::Shared, true), (RowStorage::Packed, false)] {
+            let mut chunk = Chunk::from_rows(Vec::new());
+            chunk.rows = (0..100).map(|_| StoredRow::new(&row, storage)).collect();
+            let batch = Batch::from_chunk(&chunk);
+            let meter = ResourceMeter::default().with_memory(MemoryBudget::new(50_000));
+            let executor = Executor::scalar(Dialect::Postgres, &meter);
+            assert_eq!(executor.evaluate_vector(&column, &batch).is_ok(), should_fit);
+        }
     }
 }

@@ -200,7 +200,19 @@ enum Visited {
 }
 
 impl Executor<'_> {
+    /// The value of `expr` for each row of the batch.
     pub(super) fn evaluate_vector<'b>(
+        &self,
+        expr: &PhysicalExpr,
+        batch: &'b Batch<'_>,
+    ) -> SqlResult<ColumnVector<'b>> {
+        let vector = self.compute_vector(expr, batch)?;
+        self.charge_decoded_strings(&vector)?;
+        Ok(vector)
+    }
+
+    /// Uses the fastest method that applies to `expr`, and the row-at-a-time evaluator at worst.
+    fn compute_vector<'b>(
         &self,
         expr: &PhysicalExpr,
         batch: &'b Batch<'_>,
