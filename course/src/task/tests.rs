@@ -223,3 +223,12 @@ fn substitution_stops_once_the_text_is_too_long_for_a_scenario() {
     }
     assert!((MAX_SOURCE_BYTES + 1..2 * MAX_SOURCE_BYTES).contains(&text.len()));
 }
+
+#[test]
+fn a_scenario_that_is_too_long_is_refused_and_not_left_half_filled() {
+    let mut task = parse_task(OPTIONS).unwrap();
+    assert!(task.try_scenario(&answer("3"), 1).is_ok());
+    task.scenario.push_str(&"\n#".repeat(MAX_SOURCE_BYTES / 2));
+    let error = task.try_scenario(&answer("3"), 1).unwrap_err();
+    assert!(error.contains("too long"), "{error}");
+}

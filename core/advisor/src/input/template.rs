@@ -48,14 +48,15 @@ pub fn instantiate(sql: &str, arguments: &[String]) -> String {
     rewrite(sql, |token| argument_of(token, arguments).cloned())
 }
 
-/// The number of bytes that `instantiate` would insert. A template can use one long argument many
-/// times, so this may be far more than the size of both.
+/// The number of bytes that [`instantiate`] would insert. A template can use one long argument many
+/// times, so this may far exceed the combined size of the template and its arguments.
 #[must_use]
 pub fn inserted_bytes(sql: &str, arguments: &[String]) -> usize {
     let inserted = scan(sql).filter_map(|token| argument_of(&token, arguments));
     inserted.map(String::len).fold(0, usize::saturating_add)
 }
 
+/// The argument that `token` stands for, if it is a `$n` and there are that many arguments.
 fn argument_of<'a>(token: &Token<'_>, arguments: &'a [String]) -> Option<&'a String> {
     let number: usize = token.text.strip_prefix('$')?.parse().ok()?;
     arguments.get(number.checked_sub(1)?)
@@ -185,7 +186,8 @@ impl Builder {
             Class::Number if !self.context.keeps_number(rest.clone().map(|next| next.text)) => {
                 Some(Slot::Literal(token.text.into()))
             }
-            // `$01` is `$1`. With a slot for each spelling, a value would be copied for each.
+            // `$01` and `$001` both mean `$1`. If each spelling had a slot of its own, a short
+            // statement could make a call hold many copies of one long value.
             Class::Parameter => Some(Slot::Placeholder(match token.text.strip_prefix("$0") {
                 Some(digits) => format!("${}", digits.trim_start_matches('0')),
                 None => token.text.into(),

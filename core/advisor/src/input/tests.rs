@@ -12,7 +12,7 @@ use super::sampler::Sampler;
 use super::scanner::Syntax;
 use super::statement::is_application_query;
 use super::statistics::{column_stats, quantiles};
-use super::template::{Slot, parameterize};
+use super::template::{Slot, inserted_bytes, instantiate, parameterize};
 use super::type_inference::infer_type;
 use crate::model::{Column, CommonValue, Kind, Table};
 use alloc::string::String;
@@ -41,6 +41,21 @@ fn literals_are_numbered_and_a_repeated_placeholder_keeps_its_number() {
         ),
         ["select a from t where b = $1 and c = $2 and d = $1", ":x", "'it''s'"]
     );
+}
+
+#[test]
+fn leading_zeros_do_not_make_a_new_placeholder() {
+    assert_eq!(
+        template_and_slots("select $1, $01, $001, $010 from t", Syntax::Postgres),
+        ["select $1, $1, $1, $2 from t", "$1", "$10"]
+    );
+}
+
+#[test]
+fn inserted_bytes_count_every_use_of_an_argument() {
+    let (sql, arguments) = ("select $1, $2, $1, $3, '$1'", ["'abc'", "7"].map(String::from));
+    assert_eq!(instantiate(sql, &arguments), "select 'abc', 7, 'abc', $3, '$1'");
+    assert_eq!(inserted_bytes(sql, &arguments), 5 + 1 + 5);
 }
 
 #[test]

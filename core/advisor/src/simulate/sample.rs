@@ -22,7 +22,7 @@ use shardlab_sql_datagen::Population;
 
 /// The limit on the SQL of all calls together. The calls of a short share link can repeat a long
 /// template, and a template can repeat a long argument.
-const MAX_SQL_BYTES: usize = 64 << 20;
+const MAX_SAMPLE_BYTES: usize = 64 << 20;
 
 /// The size of a sample.
 #[derive(Clone, Copy)]
@@ -50,8 +50,8 @@ pub(super) struct SampledCall {
     pub(super) may_conflict: bool,
 }
 
-/// The first transactions, as many as fit in `MAX_SQL_BYTES` once their arguments are filled in.
-fn within_size_limit(
+/// Keeps the leading transactions whose SQL, with the arguments filled in, fits `MAX_SAMPLE_BYTES`.
+pub(super) fn within_size_limit(
     scope: &Scope<'_>,
     transactions: Vec<Vec<SampledCall>>,
 ) -> Vec<Vec<SampledCall>> {
@@ -60,7 +60,7 @@ fn within_size_limit(
         let sql = scope.sql(call.template);
         let bytes = inserted_bytes(sql, &call.arguments).saturating_add(sql.len());
         total_bytes = total_bytes.saturating_add(bytes);
-        total_bytes <= MAX_SQL_BYTES
+        total_bytes <= MAX_SAMPLE_BYTES
     };
     transactions.into_iter().take_while(|calls| calls.iter().all(&mut fits)).collect()
 }

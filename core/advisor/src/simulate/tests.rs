@@ -2,7 +2,7 @@
 
 use super::database::{Database, UsedIds, insert_head, unsharded};
 use super::rewrite::{Rewrite, is_upsert};
-use super::sample::{Limits, Sample};
+use super::sample::{Limits, Sample, SampledCall, within_size_limit};
 use super::scope::Scope;
 use super::skew::peak_to_mean;
 use crate::Advisor;
@@ -109,6 +109,31 @@ fn logged_reads_find_their_rows_and_logged_inserts_do_not() {
     let sample = Sample::new(&advisor, LIMITS);
     assert_eq!(row_state(&sample, "orders", 4711), Some(State::Loaded));
     assert_eq!(row_state(&sample, "jobs", 4711), Some(State::Inserted));
+}
+
+#[test]
+fn a_sample_ends_before_its_repeated_arguments_exceed_the_size_limit() {
+    let sql = format!("select * from orders where id in ({})", vec!["$1"; 100].join(", "));
+    let advisor = advisor(input(vec![template(&sql, 1)]));
+    let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
+    // Each call expands to 10 MB, and the limit is 64 MiB.
+    let call = Call { template: 0, arguments: vec!["7".repeat(100_000)] };
+    let transaction = |_| vec![SampledCall { call: call.clone(), ..SampledCall::default() }];
+    assert_eq!(within_size_limit(&scope, (0..10).map(transaction).collect()).len(), 6);
+}
+
+#[test]
+fn only_a_short_example_argument_is_copied_into_drawn_calls() {
+    let sql = "select * from jobs where id::text like $1 escape $2";
+    let long = format!("'{}'", "#".repeat(10_000));
+    for (example, expected) in [("'#'", "'#'"), (long.as_str(), "'!'")] {
+        let mut input = input(vec![template(sql, 1)]);
+        let arguments = vec!["'1%'".into(), example.into()];
+        input.workload.sample = vec![vec![Call { template: 0, arguments }]];
+        let advisor = advisor(input);
+        let sample = Sample::new(&advisor, LIMITS);
+        assert_eq!(sample.transactions[0][0].call.arguments[1], expected);
+    }
 }
 
 #[test]

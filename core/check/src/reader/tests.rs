@@ -498,6 +498,15 @@ fn an_event_field_must_not_be_repeated() {
     assert_eq!(Format::Jepsen.read(text.as_bytes()).err().map(|error| error.line), Some(2));
 }
 
+/// Comparing each field with all earlier ones would take minutes here.
+#[test]
+fn a_repeated_field_is_found_among_very_many() {
+    let fields = Vec::from_iter((0..200_000).map(|number| format!(":x{number} 0"))).join(" ");
+    let text = format!(r#"{{:process 0 :type :invoke :f :read {fields} "x99999" 1}}"#);
+    let error = Format::Jepsen.read(text.as_bytes()).expect_err("the field should be refused");
+    assert_eq!(error.message, "the event field `x99999` is given twice");
+}
+
 #[test]
 fn a_field_given_as_both_keyword_and_string_is_refused() {
     let text = r#"{:process 0, :type :invoke, :f :read, :value nil}
