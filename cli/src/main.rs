@@ -155,7 +155,8 @@ fn execute(command: Command) -> Result<ExitCode, Box<dyn Error>> {
 }
 
 fn print_completions(shell: Shell) -> bool {
-    // The generator would panic on a closed pipe, in a way that `exit_on_broken_pipe` cannot detect.
+    // The script is buffered because the generator's own panic on a closed pipe has a message that
+    // `exit_on_broken_pipe` does not recognize.
     let mut script = Vec::new();
     clap_complete::generate(shell, &mut Command::command(), "shardlab", &mut script);
     print!("{}", String::from_utf8_lossy(&script));

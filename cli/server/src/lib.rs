@@ -163,7 +163,8 @@ pub fn replay(cluster: Cluster, requests: &[u8]) -> Vec<u8> {
     while connection.as_mut().poll(&mut context).is_pending() {
         bytes.extend(responses.try_iter().flatten());
         engine.borrow_mut().resume_blocked();
-        // No other client will release the lock that a statement waits for.
+        // There is no other client that could release a lock, so a statement that waits for one
+        // would wait forever. Disconnecting ends it.
         if engine.borrow().cluster.is_blocked(client.id) {
             client.is_closed.store(true, Ordering::Relaxed);
         }

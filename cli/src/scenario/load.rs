@@ -54,7 +54,8 @@ pub(super) fn ensure_plain_text(file: &str, text: &str) -> Result<(), ScenarioEr
         .map_err(|source| ScenarioError::NotPlainText { file: file.into(), source })
 }
 
-/// Symbolic links are followed, since only the user can have created one.
+/// Whether `path` is relative and has no `..`. A symbolic link can still lead elsewhere, but a
+/// scenario cannot create one.
 fn stays_in_directory(path: &Path) -> bool {
     path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
 }

@@ -24,7 +24,7 @@ const MIN_FANOUT: usize = MAX_FANOUT / 2;
 /// because most copies of a leaf receive only a few inserts before they are copied again.
 const LEAF_GROWTH: usize = 4;
 
-/// A search within a node first compares one key in this many.
+/// A search within a node advances by this many keys at a time (see `count_preceding`).
 const SEARCH_STRIDE: usize = 4;
 
 /// An inner node's reference to a subtree.
@@ -64,9 +64,10 @@ impl<K, V> Default for CowTree<K, V> {
 
 /// The number of leading `items` that satisfy `precedes`, like `slice::partition_point`.
 ///
-/// The nodes of a large tree are rarely in the CPU's cache. A binary search waits for each load
-/// before it knows the next address, whereas the loads of a linear search overlap, which makes it
-/// several times as fast here. Taking strides keeps the comparisons almost as few.
+/// The nodes of a large tree are rarely in the CPU's cache. A binary search must wait for each load
+/// before it knows the next address, whereas the loads of a linear search overlap. This search is
+/// therefore linear, but saves comparisons by testing only every fourth item at first. If the
+/// answer is 9, for example, it tests the items 3, 7 and 11, and then 8 and 9.
 #[inline]
 fn count_preceding<T>(items: &[T], precedes: impl Fn(&T) -> bool) -> usize {
     let stride_ends = items.chunks_exact(SEARCH_STRIDE).map(|stride| &stride[SEARCH_STRIDE - 1]);
@@ -75,7 +76,7 @@ fn count_preceding<T>(items: &[T], precedes: impl Fn(&T) -> bool) -> usize {
     skipped + candidates.take_while(|item| precedes(item)).count()
 }
 
-/// The index of `key` in a leaf, or as an error the index at which to insert it.
+/// Like `slice::binary_search`: `Ok` has the index of `key`, and `Err` the index to insert it at.
 fn search_leaf<K: Ord, V>(entries: &[(K, V)], key: &K) -> Result<usize, usize> {
     let index = count_preceding(entries, |(existing, _)| existing.cmp(key).is_lt());
     let is_found = entries.get(index).is_some_and(|(existing, _)| existing.cmp(key).is_eq());
@@ -278,7 +279,8 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
             }
             Bound::Unbounded => (leaf_at(&self.root, 0).leaf, 0),
         };
-        // Most lookups end within their first leaf, and so never need a rank.
+        // Finding the next leaf takes another descent, to compute a rank. Most lookups end within
+        // their first leaf, so `flat_map` puts that off until the leaf is exhausted.
         let later_leaves = leaf.last().into_iter().flat_map(|(last_key, _)| {
             Scan::new(&self.root, self.root.rank_after(last_key)..self.len)
         });

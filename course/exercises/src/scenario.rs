@@ -107,8 +107,8 @@ struct Includes<'f> {
     files: &'f Files,
     /// The paths of the files that are being expanded, outermost first.
     open_files: Vec<&'f str>,
-    /// The size of all files that have been included, which grows exponentially if each of them
-    /// includes the next one twice.
+    /// The total size of all inclusions so far. It needs a limit, because it grows exponentially if
+    /// each file includes the next one twice.
     included_bytes: usize,
 }
 

@@ -314,7 +314,8 @@ const MISPLACED_EXPECTATION: &str = "a task's expectations belong in `goals`";
 /// Replaces `${name}` in `template`.
 ///
 /// A replacement may repeat other placeholders, so the text could grow exponentially. Replacing
-/// therefore stops once the text is too long for a scenario.
+/// therefore stops once the text is too long for a scenario, and `Task::try_scenario` then refuses
+/// the text.
 fn substitute(template: &str, name: &str, replacement: &str) -> String {
     if template.len() > MAX_SOURCE_BYTES {
         return template.to_owned();

@@ -191,8 +191,9 @@ struct PartChapter {
     options: &'static [OptionHelp],
 }
 
-/// The page has the reference before it downloads the SQL engine. Reading `KINDS` at run time would
-/// link every part's parser, and through those the whole engine, so this copy is made at compile time.
+/// The page shows the reference before it downloads the SQL engine. Reading `KINDS` at run time
+/// would link every part's parser, and through those the whole engine. This copy of the texts is
+/// therefore made at compile time.
 const PART_CHAPTERS: &[PartChapter] = &{
     let mut chapters = [PartChapter { title: "", example: "", options: &[] }; KINDS.len()];
     let mut index = 0;

@@ -6,9 +6,9 @@
 //! registry which lab owns the keyword `raft`, and lets that lab parse the rest of the line.
 //!
 //! A registration has two halves. Its *vocabulary* is the keywords with their help texts, which are
-//! small. Its *code* parses and simulates the lab's clusters, and is large. The web page starts with
-//! the vocabulary of all labs, so that completion and error messages are the same as everywhere else,
-//! and downloads the code of only those labs that a scenario needs (see [`Registration::deferred`]).
+//! small. Its *code* parses and simulates the lab's clusters, and is large. The web page starts
+//! with the vocabulary of all labs, so that its completions and error messages are the same as the
+//! CLI's. It downloads a lab's code only when a scenario needs it (see [`Registration::deferred`]).
 //!
 //! The terms are defined in the crate root and in [`super`].
 
@@ -66,13 +66,16 @@ pub struct Registration {
     code: CodeSource,
 }
 
+/// Where a registration finds its lab's code.
 enum CodeSource {
+    /// The code is part of the same binary or WebAssembly module as the registration.
     Linked(LabCode),
     /// Returns the lab's complete registration, once the host has loaded it.
     Deferred(fn() -> Option<&'static Registration>),
 }
 
-/// The entry points from which a lab's simulation is reachable.
+/// The entry points that lead to a lab's simulator. Whatever refers to one of them makes the linker
+/// include the whole lab.
 pub(crate) struct LabCode {
     pub(crate) parse_cluster: Parser<ParsedCluster<Spec>>,
     /// Parses one of the lab's commands after its keyword.
@@ -164,7 +167,8 @@ impl LabCode {
             series: |keyword, clusters, now| {
                 let lab_metrics: Vec<&L::Metrics> =
                     clusters.iter().filter_map(|metrics| metrics.get::<L>()).collect();
-                // The result must not depend on which labs without a cluster have been loaded.
+                // A lab without a cluster must not answer. Otherwise a chart would depend on which
+                // unrelated labs the page happens to have loaded.
                 if lab_metrics.is_empty() {
                     return None;
                 }
@@ -205,7 +209,8 @@ impl Registry {
         self.0.iter().copied()
     }
 
-    /// The code of the labs that have been loaded. The others cannot have a cluster in any scenario.
+    /// The code of the labs that have been loaded. Skipping the others loses nothing, because a
+    /// cluster cannot be parsed without its lab's code.
     pub(crate) fn loaded(self) -> impl Iterator<Item = &'static LabCode> {
         self.iter().filter_map(Registration::code)
     }
@@ -287,7 +292,7 @@ impl Registry {
     }
 
     /// The lab that parses the command `word`, and that lab's copy of the keyword. A command that
-    /// several labs share goes to the first lab that `is_addressed`, or else to the first that has it.
+    /// several labs share goes to the first lab that `is_addressed`, or else to the first of them.
     pub(crate) fn command_owner(
         self,
         word: &str,

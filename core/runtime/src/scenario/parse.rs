@@ -158,8 +158,8 @@ pub(super) struct DeclaredCluster<'t> {
     pub(super) lab: &'static Registration,
 }
 
-/// Whether a command with this `subject` addresses one of the `declared` clusters of `lab`. A command
-/// without a subject addresses all clusters.
+/// Whether a command with this `subject` addresses one of the `declared` clusters of `lab`. A
+/// command without a subject addresses all clusters.
 pub(super) fn is_addressed(
     declared: &[DeclaredCluster<'_>],
     subject: Option<&str>,

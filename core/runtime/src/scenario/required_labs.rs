@@ -24,6 +24,7 @@ pub fn required_labs(labs: Registry, text: &str) -> Vec<&'static Registration> {
     labs.iter().filter(|lab| used.contains(lab)).collect()
 }
 
+/// The labs whose code the parser would call for `line`. Naming too many costs only a download.
 fn labs_of_line(
     labs: Registry,
     declared: &[DeclaredCluster<'_>],
@@ -36,6 +37,7 @@ fn labs_of_line(
     if first.raw == "expect" {
         return rest.iter().filter_map(|token| invariant_owner(labs, token.raw)).collect();
     }
+    // Any other line is a command, which may end in an operation mode such as `by lease`.
     let modes = line.tokens.windows(2).filter(|pair| pair[0].raw == "by");
     let mode_owners = modes.filter_map(|pair| labs.mode_owner(pair[1].raw));
     command_owner(labs, declared, line).into_iter().chain(mode_owners).collect()

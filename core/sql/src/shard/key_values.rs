@@ -77,7 +77,8 @@ impl KeyValues {
 }
 
 impl Ord for KeyValues {
-    /// Most keys are one integer, so that case is short enough to be inlined into a tree's search.
+    /// Most keys are one integer. Only that case is handled here, which keeps this method short
+    /// enough to be inlined into a tree's search.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         match (&self.0, &other.0) {

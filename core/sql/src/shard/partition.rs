@@ -70,7 +70,8 @@ impl RowFormats {
         (format != table.version.row_format()).then_some(format)
     }
 
-    /// Gives a stored row the table's current columns. It is decoded only if it lacks them.
+    /// Gives a stored row the table's current columns. Only a row in an outdated format is decoded,
+    /// which is why `outdated_format` asks for the row ID lazily.
     #[inline]
     fn read<'r>(&self, table: &Table, stored: &'r StoredRow) -> Cow<'r, StoredRow> {
         let Some(format) = self.outdated_format(table, || stored.row_id()) else {

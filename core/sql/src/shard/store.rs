@@ -104,8 +104,8 @@ impl TxnState {
 }
 
 impl ShardStore {
-    /// An empty store that packs its rows into tuples. The default store shares them with the
-    /// commands that wrote them instead, which suits the replicas of a simulated shard.
+    /// An empty store that packs its rows into tuples. The default store instead shares each row
+    /// with the command that wrote it, which suits the replicas of a simulated shard.
     pub(crate) fn packed() -> Self {
         Self { row_storage: RowStorage::Packed, ..Self::default() }
     }

@@ -135,7 +135,7 @@ struct Parser<'t> {
     parameters: Option<parameter::Parameters>,
 }
 
-/// Keywords that must be quoted to serve as identifiers, in alphabetical order.
+/// Keywords that must be quoted to serve as identifiers. They are sorted for a binary search.
 pub const RESERVED_KEYWORDS: [&str; 56] = [
     "all",
     "and",

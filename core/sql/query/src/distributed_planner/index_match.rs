@@ -166,8 +166,9 @@ impl Planner<'_> {
         Ok(AccessPath::Index { index: best_index, ranges: compiled, prefetch_key })
     }
 
-    /// The columns of `index`, if lookups of `prefix` may be prefetched. That builds column vectors
-    /// for all of `table`, which is out of proportion if the outer table is much smaller.
+    /// The columns of `index`, if `prefix` comes from an outer row and the executor may prefetch
+    /// the rows for all outer rows at once (see `executor::prefetch`). Prefetching builds column
+    /// vectors for all of `table`, which does not pay off if the outer table is much smaller.
     fn prefetch_key(
         &self,
         table: &Table,
@@ -177,7 +178,7 @@ impl Planner<'_> {
         let Expr::Column(outer_column) = prefix.first()? else { return None };
         let outer_table = &self.column_info.get(*outer_column as usize)?.source.as_ref()?.table;
         let max_rows = row_count(self.row_counts, outer_table) * MAX_PREFETCH_SIZE_RATIO;
-        // A partial index has fewer rows than the column vectors.
+        // The column vectors would also yield the rows that a partial index leaves out.
         (index.predicate.is_none() && row_count(self.row_counts, table) <= max_rows)
             .then(|| index.columns.clone())
     }

@@ -14,7 +14,7 @@
 //! failure the operator reruns row by row, so errors raised here never reach the user.
 
 use super::column_vector::{ColumnVector, PrimitiveVector, gather};
-use super::prefetch::has_lookup;
+use super::prefetch::has_correlated_lookup;
 use super::range_filter::RangeSelection;
 use super::vectorized_expr::TRUE;
 use super::{
@@ -69,14 +69,15 @@ impl ChunkSelection<'_> {
     }
 }
 
-/// A column of a batch, as a column of one of its inputs.
+/// The input that a column of a batch comes from, and the column's position within that input.
 struct InputColumn<'i, 'b> {
     input: &'i ChunkSelection<'b>,
     position: usize,
 }
 
 /// The positions of the items that satisfy `is_selected`. Matches are unpredictable, so the loop
-/// avoids a branch: it writes every position, but keeps it only by advancing `count`.
+/// avoids a branch: it always writes the position, but advances `count` only after a match, so that
+/// the next position overwrites one that did not match.
 pub(super) fn positions_where<T: Copy>(items: &[T], is_selected: impl Fn(T) -> bool) -> Vec<u32> {
     let (mut selection, mut count) = (vec![0; items.len()], 0);
     let out = &mut selection[..];
@@ -264,12 +265,13 @@ pub(super) fn columns_for_whole_rows(plan: &PhysicalPlan) -> Vec<usize> {
     }
 }
 
-/// Whether a consumer of rows should still run `plan` in batches. A join and a filter that can
-/// prefetch gain from that, whereas any other filter over a scan uses batches by itself.
+/// Whether `plan` should run in batches even though its consumer wants single rows. That pays off
+/// for a join, and for a filter that can prefetch the rows of a subquery. Any other filter over a
+/// scan does not need it, because `filter_chunks` already tests a whole chunk at a time.
 pub(super) fn is_faster_in_batches(plan: &PhysicalPlan) -> bool {
     match plan {
         PhysicalPlan::Filter(input, conditions) => {
-            is_faster_in_batches(input) || conditions.iter().any(has_lookup)
+            is_faster_in_batches(input) || conditions.iter().any(has_correlated_lookup)
         }
         PhysicalPlan::Project(input, _) => is_faster_in_batches(input),
         plan => matches!(plan, PhysicalPlan::Join(_)),
@@ -282,19 +284,19 @@ impl Executor<'_> {
     ///
     /// A failure disables vectorization from then on. It also rolls back the meter, so that the
     /// rerun is not charged twice. The meter tracks how many more rows the query may process, the
-    /// memory that it holds, and the lookup tables of its correlated subqueries (`probe_tables`).
+    /// memory that it holds, and the hash tables and joins that it has cached for subqueries.
     pub(super) fn try_vectorized(&self, operation: &mut dyn FnMut() -> SqlResult<()>) -> bool {
         let meter = self.meter;
         let (remaining_rows, used_memory) = (meter.remaining_rows.get(), meter.memory.used());
-        let (probe_table_count, probe_table_bytes) =
-            (meter.probe_tables.borrow().len(), meter.probe_table_bytes.get());
+        let (probe_table_count, subquery_cache_bytes) =
+            (meter.probe_tables.borrow().len(), meter.subquery_cache_bytes.get());
         let long_value_work = meter.long_values.borrow().work_rows;
         let succeeded = !meter.force_row_mode.get() && operation().is_ok();
         if !succeeded {
             meter.remaining_rows.set(remaining_rows);
             meter.long_values.borrow_mut().work_rows = long_value_work;
             meter.memory.restore(used_memory);
-            meter.probe_table_bytes.set(probe_table_bytes);
+            meter.subquery_cache_bytes.set(subquery_cache_bytes);
             meter.probe_tables.borrow_mut().truncate(probe_table_count);
             meter.invariant_joins.take();
             meter.force_row_mode.set(true);
@@ -382,7 +384,8 @@ impl Executor<'_> {
         if rows.is_empty() { Ok(()) } else { visit_rows(rows) }
     }
 
-    /// Narrows a batch to the rows that satisfy all `conditions`.
+    /// Narrows a batch to the rows that satisfy all `conditions`. Each condition is tested only on
+    /// the rows that the earlier ones have left.
     pub(super) fn filter_batch<'b>(
         &self,
         mut conditions: &[PhysicalExpr],

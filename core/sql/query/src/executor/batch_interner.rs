@@ -18,9 +18,14 @@
 //! (9, 30)    (0, 9) -> 1      (1, 30) -> 1
 //! ```
 //!
-//! Small codes after the prefix 0, such as the values of a serial key, index an array directly. A
-//! key with many prefixes often has only one code after each, as in `GROUP BY id, name`. The first
-//! code after a prefix is therefore kept in an array too. All other pairs go into a hash table.
+//! A lookup in a large hash table usually misses the CPU's caches, so a level keeps each pair in
+//! the first of three places that can take it:
+//!
+//! 1. A *direct-address table* is an array that is indexed by the code. It takes small codes after
+//!    the prefix 0, such as the values of a serial key in the first column.
+//! 2. A second array is indexed by the prefix, and takes the first code that follows each. Often
+//!    there is no other: in `GROUP BY id, name`, each ID is followed by only one name.
+//! 3. A hash table takes all other pairs.
 
 use super::KeyInterner;
 use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
@@ -40,16 +45,17 @@ const MAX_DIRECT_SLOTS: u64 = 1 << 24;
 /// Only this many leading key columns get a direct-address table. One key can make such a table
 /// large, so a `GROUP BY` of 1,000 columns would otherwise take 500 MB for a single group.
 const MAX_DIRECT_LEVELS: usize = 2;
-/// The first codes after prefixes with lower IDs are hashed. With so few prefixes, the hash table
+/// Prefixes with lower IDs do not use `Level::first_keys`. With so few prefixes, the hash table
 /// stays in the CPU cache, and choosing between it and the array would cost a mispredicted branch.
 const MIN_ARRAY_PREFIX_ID: u32 = 1024;
 /// Moves a prefix clear of the low bits, in which small codes differ, before both are hashed.
 const PREFIX_SHIFT: u32 = 36;
 /// The code of a value that is not in the dictionary. It matches no key, as IDs are not negative.
 const UNKNOWN_CODE: i64 = -1;
-/// The code of the value in `Level::first_values` for the key's prefix.
+/// Stands for whichever value `Level::first_values` holds for the key's prefix.
 const FIRST_VALUE_CODE: i64 = -2;
 
+/// Codes below this number may go into the direct-address table.
 fn max_direct_slots(expected_keys: u64) -> u64 {
     (expected_keys * MAX_DIRECT_SLOTS_PER_KEY).clamp(CACHED_DIRECT_SLOTS, MAX_DIRECT_SLOTS)
 }
@@ -290,8 +296,11 @@ impl Level {
         }
     }
 
-    /// Whether `value` is the first one after the prefix with this ID, which it becomes if the
-    /// prefix is new. Rows must come in order, so that new prefixes have consecutive IDs.
+    /// Whether `value` equals the first value that followed the prefix with this ID. When
+    /// inserting, a prefix that has no such value yet adopts `value`.
+    ///
+    /// Rows must come in order. New prefixes then have consecutive IDs, so that each one's value
+    /// belongs at the end of `first_values`.
     fn is_first_value(&mut self, prefix_id: u32, value: &Value, on_missing: OnMissing) -> bool {
         if prefix_id == NO_ENTRY {
             return false;
@@ -328,6 +337,7 @@ impl Level {
         let entry_codes: Vec<i64> =
             dictionary.entries.iter().map(|entry| self.encode(entry, on_missing)).collect();
         let mut codes = gather(&entry_codes, Some(dictionary.codes)).into_owned();
+        // A key must get the same code as it would in a batch without a small dictionary.
         for (row, prefix_id) in rows.filter(|(_, prefix_id)| *prefix_id >= MIN_ARRAY_PREFIX_ID) {
             if self.is_first_value(prefix_id, &vector.borrow_value(row), on_missing) {
                 codes[row] = FIRST_VALUE_CODE;

@@ -15,7 +15,8 @@ use alloc::vec::Vec;
 #[derive(Debug)]
 pub(super) struct CorrelatedLookup<'p> {
     pub(super) table: &'p String,
-    /// Identifies the scan by its address. It is a full scan if the lookup is a hash probe.
+    /// The scan's access path: an index scan, or a full scan below a hash probe (see `probe`). When
+    /// the scan runs, it finds its prefetched rows by the address of this value.
     pub(super) access: &'p AccessPath,
     /// The positions of the key in the outer row.
     pub(super) outer_key: Vec<usize>,
@@ -23,7 +24,8 @@ pub(super) struct CorrelatedLookup<'p> {
     pub(super) inner_key: Vec<usize>,
     /// Conditions that all rows of the lookup satisfy, whatever the outer row.
     pub(super) filters: &'p [PhysicalExpr],
-    /// The columns that order the rows of one key, before their row IDs do.
+    /// The index's columns after the key. An index scan emits the rows of one key sorted by these,
+    /// and then by row ID. A hash probe has none.
     pub(super) order: &'p [usize],
     /// All columns of the table that the subquery reads, including the key and `order`.
     pub(super) columns: Vec<usize>,
@@ -46,6 +48,7 @@ pub(super) fn correlated_lookups(condition: &PhysicalExpr) -> Vec<CorrelatedLook
     let mut lookups = Vec::new();
     if let Some(SubPlan::Correlated { plan, .. }) = condition.subquery() {
         lookups.extend(match condition {
+            // EXISTS reads none of the columns that its subquery returns.
             Expr::Exists(_) => find_lookup(without_plain_select_list(plan), Some(Vec::new())),
             _ => find_lookup(plan, /* required */ None),
         });
@@ -127,6 +130,7 @@ fn with_columns(mut columns: Vec<usize>, more: &[usize]) -> Vec<usize> {
     columns
 }
 
+/// The position of `expr` in the row of the nearest enclosing query, if it is such a column.
 fn outer_position(expr: &PhysicalExpr) -> Option<usize> {
     match expr {
         Expr::Column(ColumnSlot::Outer { depth: 0, offset }) => Some(*offset),
@@ -134,6 +138,7 @@ fn outer_position(expr: &PhysicalExpr) -> Option<usize> {
     }
 }
 
+/// The position of `expr` in the subquery's own row, if it is such a column.
 fn local_position(expr: &PhysicalExpr) -> Option<usize> {
     match expr {
         Expr::Column(ColumnSlot::Local(position)) => Some(*position),

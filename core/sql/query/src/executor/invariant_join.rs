@@ -1,10 +1,13 @@
 //! Reuses a join that is the same in every run of a correlated subquery.
 //!
-//! A subquery may first join suppliers with their countries, and only then with the offers for the
-//! outer row's product. The first join does not depend on the outer row. Its first run therefore
-//! saves its batches, and later runs emit them again, as PostgreSQL's Materialize node does.
+//! A correlated subquery runs once for each outer row, but parts of it may not depend on that row.
+//! For example, a subquery may first join suppliers with their countries, and only then with the
+//! offers for the outer row's product. The first join is *invariant*, like a loop-invariant
+//! expression in a compiler. Its first run therefore saves its batches, and later runs emit them
+//! again, as PostgreSQL's Materialize node does.
 //!
-//! Invariant: every run counts the work of the first, so the reuse does not change simulated costs.
+//! Invariant: each run is charged as many rows as the first one processed. The reuse thus saves
+//! real time, but changes neither the simulated cost nor whether the work limit is reached.
 
 use super::batch::BatchSink;
 use super::saved_batch::SavedBatch;
@@ -17,6 +20,8 @@ use shardlab_sql_value::SqlResult;
 /// The saved output of a join.
 #[derive(Debug)]
 pub(super) struct InvariantJoin {
+    /// The join, by which later runs find this output. Equal plans have identical outputs, because
+    /// the equality of expressions tells `2` from `2.0`.
     plan: PhysicalPlan,
     /// The columns that `batches` are certain to have.
     required: Vec<usize>,
@@ -59,6 +64,7 @@ impl Executor<'_> {
         join.batches.iter().try_for_each(|batch| visit(&batch.to_batch()))
     }
 
+    /// Runs the join, and keeps its batches in the meter until the plan fragment ends.
     fn save_join(&self, plan: &PhysicalPlan, required: &[usize]) -> SqlResult<Rc<InvariantJoin>> {
         let (earlier_rows, earlier_bytes) = (self.meter.rows_processed(), self.buffer_bytes());
         let mut batches = Vec::new();

@@ -1,11 +1,12 @@
 //! The hash table of a vectorized join, which maps a key to the build rows that have it.
 //!
-//! A large table does not fit into the CPU's caches, so its layout decides the speed of a join:
+//! A `BatchInterner` gives each distinct key an ID, and a second structure lists the rows of each
+//! ID. A large table does not fit into the CPU's caches, so its layout decides the speed of a join:
 //!
 //! - The rows of each key are listed side by side, and not linked in a chain. For example, the
 //!   build keys `[7, 9, 7]` get the IDs 0 and 1, whose rows are `[0, 2]` and `[1]`.
 //! - If most probe rows have no match, a Bloom filter rejects them before they touch the table. It
-//!   takes a few bits per key, so it stays in the cache.
+//!   is smaller than the table, and so is more likely to be in the cache.
 
 use super::batch::positions_where;
 use super::batch_interner::{BatchInterner, KeyEncoding, OnMissing};
@@ -74,8 +75,11 @@ impl RowsByKey {
     }
 }
 
-/// A Bloom filter on raw values, whose only hash function takes their low bits. Neighbouring values
-/// thus share a cache line, which makes it cheap to probe with a sorted column.
+/// A Bloom filter on raw values (see `column_vector`): a bit array in which each key sets one bit.
+/// A value whose bit is clear is certainly not a key, whereas one whose bit is set may be.
+///
+/// The only hash function takes a value's low bits. Neighboring values thus share a cache line,
+/// which makes it cheap to probe with a sorted column.
 #[derive(Clone, Debug)]
 struct BloomFilter {
     /// The length is a power of two.
@@ -169,7 +173,8 @@ impl JoinIndex {
         self.rows_by_key.is_none()
     }
 
-    /// The build rows of a key that was found, in input order.
+    /// The build rows of a key that was found, in input order. The ID is borrowed so that, if keys
+    /// are unique, it can itself serve as the list of one row.
     pub(super) fn rows<'i>(&'i self, key_id: &'i u32) -> &'i [u32] {
         match &self.rows_by_key {
             Some(rows_by_key) => rows_by_key.get(*key_id),
@@ -195,7 +200,8 @@ impl JoinIndex {
         key_ids
     }
 
-    /// Finds which of `len` probe rows have a match.
+    /// Finds which of `len` probe rows have a match. The Bloom filter only wastes time if most rows
+    /// pass it, so it is used when most rows of the previous batch had no match.
     pub(super) fn find(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Matches {
         let matches = match self.filter_candidates(vectors) {
             Some(candidates) => {
@@ -210,6 +216,7 @@ impl JoinIndex {
         matches
     }
 
+    /// Like `find`, but without the Bloom filter.
     fn look_up(&mut self, vectors: &[ColumnVector<'_>], len: usize) -> Matches {
         let mut key_ids = self.key_ids(vectors, len);
         let probe_rows = positions_where(&key_ids, |key_id| key_id != NO_ENTRY);

@@ -196,21 +196,21 @@ impl Executor<'_> {
         if bytes < MIN_SWEEP_BYTES { Ok(()) } else { self.require_memory(bytes * EXPANSION_FACTOR) }
     }
 
-    /// The memory in use, apart from the lookup tables of correlated subqueries. Any expression may
-    /// build such a table, which outlives the operator and must not be released with its buffers.
+    /// The memory in use, apart from what is cached for subqueries. Any expression may build such a
+    /// cache, which outlives the operator and must not be released with its buffers.
     pub(super) fn buffer_bytes(&self) -> u64 {
-        self.meter.memory.used().saturating_sub(self.meter.probe_table_bytes.get())
+        self.meter.memory.used().saturating_sub(self.meter.subquery_cache_bytes.get())
     }
 
     /// Makes the buffers that were charged since `buffer_bytes` returned `earlier` outlive the
     /// current run of a correlated subquery.
     pub(super) fn keep_buffers_since(&self, earlier: u64) {
-        self.meter.probe_table_bytes.set(self.meter.memory.used().saturating_sub(earlier));
+        self.meter.subquery_cache_bytes.set(self.meter.memory.used().saturating_sub(earlier));
     }
 
     /// Releases the buffers that were charged since `buffer_bytes` returned `earlier`.
     pub(super) fn restore_buffer_bytes(&self, earlier: u64) {
-        self.meter.memory.restore(earlier + self.meter.probe_table_bytes.get());
+        self.meter.memory.restore(earlier + self.meter.subquery_cache_bytes.get());
     }
 
     /// Runs a correlated subquery for the outer row `row`, and then releases its buffers. The

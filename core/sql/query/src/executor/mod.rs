@@ -9,7 +9,16 @@
 //! operator that keeps them.
 //!
 //! Scans of large tables can instead run *vectorized*, on *batches* of rows with one array per
-//! column. That path is only an optimization (see `batch`).
+//! column. That path is only an optimization. Its modules are best read in this order:
+//!
+//! - `column_vector` and `batch` define the data, and `scanned_columns` decides which vectors a
+//!   shard builds.
+//! - `vectorized_expr` evaluates expressions. `range_filter` and `vectorized_match` are its fast
+//!   paths for comparisons with constants, IN and LIKE.
+//! - `batch_interner` numbers keys. Grouping (`vectorized_ops`) and joins (`join_index` and
+//!   `vectorized_join`) build on that.
+//! - `prefetch` and `invariant_join` avoid repeating work in each run of a correlated subquery.
+//!   They rely on `correlated_lookup` and `saved_batch`.
 //!
 //! Statements are untrusted, so operators *charge* what they use to a [`ResourceMeter`]: the rows
 //! that they process count against the *work limit*, and the bytes that they keep against the
@@ -227,8 +236,9 @@ pub struct ResourceMeter {
     /// What the statement held before this meter was made, and what operators have charged since.
     memory: MemoryBudget,
     long_values: RefCell<memory::LongValues>,
-    /// The part of `memory` that `probe_tables` and `invariant_joins` take.
-    probe_table_bytes: Cell<u64>,
+    /// The part of `memory` that outlives a run of a correlated subquery: `probe_tables`,
+    /// `invariant_joins` and the indexes that are built for `IN (subquery)`.
+    subquery_cache_bytes: Cell<u64>,
     /// Lookup tables that `PhysicalPlan::Probe` builds once and reuses for every outer row.
     probe_tables: RefCell<probe::ProbeTables>,
     /// The outputs of joins that all runs of a correlated subquery share.
@@ -281,7 +291,7 @@ impl ResourceMeter {
             max_rows,
             memory: MemoryBudget::default(),
             long_values: RefCell::default(),
-            probe_table_bytes: Cell::new(0),
+            subquery_cache_bytes: Cell::new(0),
             probe_tables: RefCell::default(),
             invariant_joins: RefCell::default(),
             call_context: Default::default(),

@@ -6,9 +6,12 @@
 //!
 //! A vectorized filter therefore holds back its batches until it has seen all outer rows. It hashes
 //! their keys, and one pass over the inner table's column vectors copies the rows that have such a
-//! key. This is a semi-join reduction, as in the *magic sets* rewrite. For the users 7 and 9, and
-//! orders by the users `[9, 4, 7, 9]`, it keeps the order 2 for user 7, and 0 and 3 for user 9.
-//! The subquery then runs for each outer row as usual, except that its scan reads the copies.
+//! key. This is a semi-join reduction, as in the *magic sets* rewrite. The subquery then runs for
+//! each outer row as usual, except that its scan reads the copies.
+//!
+//! For example, suppose that the outer rows are the users 7 and 9, and that the orders 0 to 3 have
+//! the `user_id`s `[9, 4, 7, 9]`. The pass copies order 2 for user 7 and the orders 0 and 3 for
+//! user 9. Order 1 is neither copied nor hashed.
 //!
 //! Invariant: a prefetched scan emits the same rows in the same order as the planned scan, and
 //! counts the same work. Simulated costs thus follow the plan, whichever way it was executed.
@@ -34,7 +37,7 @@ const SCANNED_ROWS_PER_LOOKUP: u64 = 256;
 #[derive(Debug)]
 pub struct Prefetched<'p> {
     scans: Vec<PrefetchedScan<'p>>,
-    /// The number of the current outer row, counting through all batches.
+    /// The position of the outer row that is being tested, among the rows of all batches.
     outer_row: Cell<usize>,
 }
 
@@ -44,20 +47,23 @@ struct PrefetchedScan<'p> {
     lookup: CorrelatedLookup<'p>,
     /// The ID of each outer row's key.
     outer_key_ids: Vec<u32>,
+    /// For each key ID, the positions of its rows in `vectors`, in the order of the planned scan.
     rows_by_key: RowsByKey,
     /// One vector for each of `lookup.columns`.
     vectors: Vec<ColumnVector<'static>>,
     /// A buffer with the width of the table, in which each emitted row is assembled.
     row: RefCell<Vec<Value>>,
-    /// The work of building the table of a hash probe, which the first lookup pays for.
+    /// The rows that a hash probe would have read to build its table. The first lookup is charged
+    /// for them, as it would be without prefetching.
     uncharged_rows: Cell<usize>,
 }
 
-pub(super) fn has_lookup(condition: &PhysicalExpr) -> bool {
+/// Whether `condition` has a subquery whose rows could be prefetched.
+pub(super) fn has_correlated_lookup(condition: &PhysicalExpr) -> bool {
     !correlated_lookups(condition).is_empty()
 }
 
-/// The vectors for the `wanted` columns, out of one vector for each of `columns`.
+/// Borrows the vectors of the `wanted` columns. `vectors` holds one vector for each of `columns`.
 fn pick_vectors<'v>(
     vectors: &'v [ColumnVector<'_>],
     columns: &[usize],
@@ -88,10 +94,12 @@ impl Executor<'_> {
         }
         // Within a correlated subquery, the inner table would be scanned again for each run.
         let can_prefetch = self.outer.is_none() && self.can_save_batches(plan);
-        let first_lookup =
-            conditions.iter().position(|condition| can_prefetch && has_lookup(condition));
+        let first_lookup = conditions
+            .iter()
+            .position(|condition| can_prefetch && has_correlated_lookup(condition));
         let (immediate, deferred) = conditions.split_at(first_lookup.unwrap_or(conditions.len()));
 
+        // The conditions before the first lookup are applied at once, so that fewer rows are saved.
         let mut saved = Vec::new();
         source(&mut |batch| {
             let batch = self.filter_batch(immediate, batch.clone())?;
@@ -107,6 +115,7 @@ impl Executor<'_> {
             Ok(())
         })?;
 
+        // All outer rows are known now. Each condition prefetches only for those that are left.
         let mut batches: Vec<Batch<'_>> = saved.iter().map(SavedBatch::to_batch).collect();
         for condition in deferred {
             self.filter_with_prefetch(condition, &mut batches)?;
@@ -177,6 +186,7 @@ impl Executor<'_> {
             return Ok(None);
         }
 
+        // Number the distinct keys of the outer rows.
         let mut outer_keys = vec![ColumnVector::default(); lookup.outer_key.len()];
         for batch in outer {
             self.append_columns(&mut outer_keys, &lookup.outer_key, batch)?;
@@ -184,6 +194,7 @@ impl Executor<'_> {
         let mut index = JoinIndex::new(outer_keys.clone(), outer_rows);
         let outer_key_ids = index.key_ids(&outer_keys, outer_rows);
 
+        // Copy the inner rows that have one of those keys, and group them by its number.
         let vectors = self.copy_matching_rows(&lookup, chunks, &mut index)?;
         let inner_keys = pick_vectors(&vectors, &lookup.columns, &lookup.inner_key);
         let inner_rows = inner_keys.first().map_or(0, ColumnVector::len);
@@ -253,6 +264,8 @@ impl Executor<'_> {
         Some(flow)
     }
 
+    /// Emits the prefetched rows of one outer row. Each is assembled in `row`, in which the columns
+    /// that the subquery does not read stay NULL.
     fn emit_matches(
         &self,
         scan: &PrefetchedScan<'_>,

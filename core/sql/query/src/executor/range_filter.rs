@@ -1,4 +1,4 @@
-//! Filters a batch by comparisons of one column with constants, which most conditions are.
+//! Filters a batch by the most common kind of condition: a comparison of a column with a constant.
 //!
 //! On raw values (see `column_vector`), each such comparison allows a range of integers, and
 //! consecutive conditions on the same column allow the intersection of their ranges. For example,
@@ -47,6 +47,7 @@ impl RawRange {
         Some(Self { low: self.low.max(low), high: self.high.min(high) })
     }
 
+    /// The positions of the values of `column` that lie in this range and are not NULL.
     fn select(self, column: &PrimitiveVector<'_>) -> Vec<u32> {
         if self.low > self.high {
             return Vec::new();
@@ -62,7 +63,8 @@ impl RawRange {
     }
 }
 
-/// The raw value that `value` would have in `column`; `None` if the two cannot be compared so.
+/// The raw value that `value` would have in `column`, rounded to the column's scale. Returns `None`
+/// if it has none, or if comparing raw values would not give the same result as comparing values.
 fn round_to_raw(value: &Value, column: &PrimitiveVector<'_>, mode: RoundingMode) -> Option<i64> {
     let constant = match (value, column.data_type) {
         (Value::Numeric(number), PrimitiveType::Integer) => {
@@ -81,7 +83,7 @@ fn round_to_raw(value: &Value, column: &PrimitiveVector<'_>, mode: RoundingMode)
     (constant.data_type == column.data_type).then_some(constant.raw)
 }
 
-/// The position of the column that `condition` compares with constants.
+/// The position of the column, if `condition` is `column op constant` or a BETWEEN of constants.
 fn bounded_column(condition: &PhysicalExpr) -> Option<usize> {
     let tested = match condition {
         Expr::Between { operands, negated: false } => {

@@ -1,7 +1,8 @@
-//! Batches that are kept after the call that has emitted them.
+//! Batches that outlive the call that has emitted them.
 //!
-//! A batch only borrows its chunks (see `batch`). Saving one clones the chunks, which share their
-//! data with the originals, so no value is copied.
+//! A batch only borrows its chunks (see `batch`), so it is valid only while its sink runs. However,
+//! `prefetch` must hold batches back, and `invariant_join` must emit them again. Saving a batch
+//! clones its chunks, which share their rows and vectors with the originals, so no value is copied.
 
 use super::batch::{Batch, ChunkSelection};
 use super::{Executor, PhysicalPlan};
@@ -52,7 +53,8 @@ impl SavedBatch {
     }
 }
 
-/// The table scan whose rows stream through the filters and joins of `plan`.
+/// The full scan that `plan` reaches through filters and the probe sides of joins, if any. Its rows
+/// stream through those operators without being copied.
 pub(super) fn streamed_scan(plan: &PhysicalPlan) -> Option<&PhysicalPlan> {
     match plan {
         PhysicalPlan::Filter(input, _) => streamed_scan(input),

@@ -20,8 +20,8 @@ use core::cmp::Ordering;
 use shardlab_sql_value::operator::{BinaryOp, Comparison};
 use shardlab_sql_value::{SqlResult, Type, Value};
 
-/// A call for a whole batch holds one vector for each argument, which is not charged to the memory
-/// budget. A call with more arguments than this is therefore evaluated row by row.
+/// A call for a whole batch holds one vector for each argument, and only the long strings in those
+/// are charged to the memory budget. A call with more arguments is therefore evaluated row by row.
 const MAX_BATCH_ARGUMENTS: usize = 8;
 
 // A predicate yields one of these bytes per row. They are ordered so that AND is the minimum, OR is
@@ -248,8 +248,8 @@ impl Executor<'_> {
         Ok(owned)
     }
 
-    /// Calls a function that needs all its arguments for each row. Only the arguments that differ
-    /// between rows are replaced from one call to the next.
+    /// Evaluates each argument for the whole batch, and then calls the function once for each row.
+    /// This would be wrong for a function such as COALESCE, which may skip some of its arguments.
     fn call_for_batch(
         &self,
         function: Function,

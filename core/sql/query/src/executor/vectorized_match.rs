@@ -4,8 +4,9 @@
 //! For example, `size IN (3, 9, 14)` indexes the three numbers as the build side of a join would,
 //! and probes that index with all sizes together.
 //!
-//! Each function returns `None` if it does not apply, and the expression is then evaluated row by
-//! row. That includes a column with a small dictionary, for which it is faster to test the entries.
+//! Each method returns `None` if it does not apply, and the row-at-a-time evaluator then takes
+//! over. The methods also decline a column with a small dictionary, because that evaluator has to
+//! test only the dictionary's few entries.
 
 use super::batch::Batch;
 use super::batch_interner::max_direct_bytes;
@@ -64,7 +65,8 @@ impl Executor<'_> {
             return Ok(None);
         }
         if !output.has_set_index() {
-            // The index stays with the output, and can be large even for a single value.
+            // The index lives as long as the stage's output. Its direct-address table can be large
+            // even if the set has a single value.
             let earlier_bytes = self.buffer_bytes();
             self.charge_memory(max_direct_bytes(output.rows().len()))?;
             self.keep_buffers_since(earlier_bytes);

@@ -9,6 +9,7 @@ const WORD_BITS: u32 = u64::BITS;
 /// A set of column IDs. It is a bitset, because a statement numbers its columns from zero.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ColumnSet {
+    /// Most statements have at most 128 columns, whose bits need no allocation.
     words: SmallVec<[u64; 2]>,
 }
 

@@ -222,7 +222,8 @@ impl<C, Q> Expr<C, Q> {
     /// Visits direct children in source order, without entering subqueries.
     #[inline]
     pub fn for_each_child<'e>(&'e self, visit: &mut dyn FnMut(&'e Self)) {
-        // Planning walks each expression many times, and most nodes are leaves. This saves a call.
+        // Planning walks each expression many times, and most nodes are leaves. Testing for them
+        // in this inlined method saves a call for each.
         if !matches!(self, Self::Literal(_) | Self::Column(_)) {
             self.visit_children(visit);
         }

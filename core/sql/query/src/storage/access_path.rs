@@ -11,8 +11,9 @@ pub enum AccessPath {
     Index {
         index: usize,
         ranges: Vec<IndexRange>,
-        /// The positions of the index's columns, if the scan is in a correlated subquery and the
-        /// executor may answer it from column vectors instead (see `executor::prefetch`).
+        /// Set if the scan is in a correlated subquery, and the executor may answer it from column
+        /// vectors instead (see `executor::prefetch`). It then holds the positions of the index's
+        /// columns in the table, which the executor has no catalog to look up.
         prefetch_key: Option<Vec<usize>>,
     },
     /// Probes an index with the keys produced by a stage: a part of the distributed plan that ran

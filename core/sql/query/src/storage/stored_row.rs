@@ -1,9 +1,11 @@
 //! The two forms in which a table holds a row, and the means to read only some of its columns.
 //!
-//! A database that has its rows to itself packs them into tuples (see `tuple`). In a simulation,
-//! however, the replicas of a shard, their logs and the checkers all live in one process and point
-//! to the same values. A tuple for each replica would add to that memory instead of saving any, so
-//! those tables keep the values as they are.
+//! A *packed* row is encoded as a tuple (see `tuple`), which is several times smaller than its
+//! values. That suits a database such as `shardlab sql`, whose tables hold the only copy of a row.
+//!
+//! In a simulation, however, the replicas of a shard, their logs and the checkers all live in one
+//! process and point to the same values. A tuple for each replica would add to that memory instead
+//! of saving any, so those tables keep a *shared* row, which is one more reference to the values.
 
 use super::tuple::Tuple;
 use crate::executor::RowRef;
@@ -113,7 +115,8 @@ impl ColumnMask {
         self.0 & Self::bit(position) != 0
     }
 
-    /// Whether a column after the unneeded one at `position` is needed.
+    /// Whether the mask contains a later column. It must not contain `position` itself, because the
+    /// lower bits then add up to less than that column's bit, and one comparison decides.
     pub(super) fn contains_any_after(self, position: usize) -> bool {
         self.0 > Self::bit(position)
     }

@@ -4,13 +4,14 @@
 //! own. That suits an executor, but makes a table several times as large as its data. A tuple holds
 //! a whole row in one allocation instead. It begins with the number of values. Each value is then a
 //! *tag* byte that gives its type, and a payload. Numbers in a payload are *varints*, as in
-//! Protocol Buffers, so that small ones are short. The most common values need even less, because
-//! the tag itself can hold a small integer or the length of a short text.
+//! Protocol Buffers, which take fewer bytes the smaller they are. The most common values need even
+//! less, because the tag itself can hold a small integer or the length of a short text.
 //!
-//! For example, the row `(7, 'Ann', NULL, 300)` takes 144 bytes as values, and 10 as a tuple:
+//! For example, the row `(7, 'Ann', NULL, 300)` takes 96 bytes as values, not counting the
+//! allocation for its string, and 10 bytes as a tuple:
 //!
 //! ```text
-//! 08          four values (a varint is twice its number, to leave a bit for the sign)
+//! 08          four values (a varint holds twice its number, to leave a bit for the sign)
 //! 87          the integer 7
 //! 03 41 6e 6e the text 'Ann'
 //! c0          NULL
@@ -35,6 +36,7 @@ const MAX_TUPLE_BYTES: usize = 2048;
 /// Enough for most rows, so that the buffer for encoding one rarely has to grow.
 const TYPICAL_TUPLE_BYTES: usize = 256;
 
+/// The first byte of each value. `Decoder::skip_value` relies on the order of the groups.
 mod tag {
     /// The tags up to this one are the length of a text, whose bytes follow.
     pub(super) const MAX_SHORT_TEXT: u8 = 0x7f;
@@ -120,6 +122,7 @@ impl Tuple {
             if needed.contains(position) {
                 return decoder.value();
             }
+            // Past the last needed column, the bytes do not even have to be stepped over.
             if needed.contains_any_after(position) {
                 decoder.skip_value();
             }
@@ -250,7 +253,7 @@ impl<'t> Decoder<'t> {
         }
     }
 
-    /// Like `value`, but allocates nothing.
+    /// Steps over a value without building it, which saves allocating its string.
     #[inline]
     fn skip_value(&mut self) {
         match self.byte() {
