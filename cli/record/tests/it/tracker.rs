@@ -146,7 +146,7 @@ fn sql_and_the_protocol_share_prepared_statements() {
 
 #[test]
 fn an_execute_that_repeats_a_long_argument_is_not_expanded() {
-    let (uses, long) = (vec!["$1"; 100].join(", "), "x".repeat(20_000));
+    let (uses, long) = (["$1"; 100].join(", "), "x".repeat(20_000));
     let script = format!("prepare p as delete from t where a in ({uses}); execute p('{long}')");
     let mut conversation = Conversation::new();
     conversation.send(&[query(&script)]);

@@ -113,7 +113,7 @@ fn logged_reads_find_their_rows_and_logged_inserts_do_not() {
 
 #[test]
 fn a_sample_ends_before_its_repeated_arguments_exceed_the_size_limit() {
-    let sql = format!("select * from orders where id in ({})", vec!["$1"; 100].join(", "));
+    let sql = format!("select * from orders where id in ({})", ["$1"; 100].join(", "));
     let advisor = advisor(input(vec![template(&sql, 1)]));
     let scope = Scope::new(&advisor, LIMITS.tables, usize::MAX);
     // Each call expands to 10 MB, and the limit is 64 MiB.
