@@ -1,8 +1,8 @@
 //! Compares our linearizability checker with Porcupine, a Go checker called the *peer* below.
 //! Verdicts must agree.
 //!
-//! Measures CPU time for partitioning and search, excluding loading, as the best of several rounds.
-//! Partitioning is the splitting of a history by key. Porcupine runs on one CPU, and its time
+//! The CPU time covers splitting a history by key and searching each key's operations, but not
+//! reading the file. The fastest of several rounds counts. Porcupine runs on one CPU, and its time
 //! includes its garbage collector; its time for a round is a mean over repeated checks.
 
 use std::path::PathBuf;
@@ -79,7 +79,11 @@ impl Case {
         let mut times = CaseTimes::default();
         for (history, expected) in &self.histories {
             let TimedVerdict { seconds, verdict } = time_checker(history, self.model);
-            assert_eq!(verdict, expected.unwrap_or(verdict), "{}", self.name);
+            // A search that gave up would look fast, even where the right verdict is not known.
+            assert_ne!(verdict, Verdict::Unknown, "{}", self.name);
+            if let Some(expected) = expected {
+                assert_eq!(verdict, *expected, "{}", self.name);
+            }
             times.total_seconds += seconds;
             times.slowest_seconds = times.slowest_seconds.max(seconds);
 

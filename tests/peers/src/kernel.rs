@@ -49,14 +49,18 @@ pub(crate) fn nanos_per_event(nodes: u32) -> f64 {
     best_nanos_per_event(|| black_box(ping(nodes, EVENTS)).event_count)
 }
 
-/// Pops `EVENTS` events and reschedules each after a random delay. Returns the event count.
+/// Pops messages from a heap and reschedules each after a random delay. Returns the event count.
+///
+/// Both simulators count a delivery and the send that it causes as two events, although these take
+/// only one entry from the queue. The heap must count in the same way for the times to compare.
 fn bare_heap(nodes: u64) -> u64 {
+    const EVENTS_PER_MESSAGE: u64 = 2;
     let mut rng = Rng::derive(7, 1);
     let mut heap: BinaryHeap<Reverse<(u64, u64)>> = BinaryHeap::new();
     for node in 0..nodes {
         heap.push(Reverse((rng.between(500, 1_500), node)));
     }
-    for _ in 0..EVENTS {
+    for _ in 0..EVENTS / EVENTS_PER_MESSAGE {
         let Some(Reverse((due, node))) = heap.pop() else { break };
         heap.push(Reverse((due + rng.between(500, 1_500), black_box(node))));
     }

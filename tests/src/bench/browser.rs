@@ -55,6 +55,8 @@ fn sql(dist: &Path) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     // Each query's best time of 15 rounds, in milliseconds.
     let times = window.run_async("return [...await window.wasmBindings.bench_sql(15)];", &[])?;
+    // The start page runs a cluster, which would compete with the native baseline for the caches.
+    drop(window);
     let mean_ms = geometric_mean(numbers(&times)?);
     let in_browser = Measurement::new("The four SQL queries, geometric mean", mean_ms, "ms");
     against_native(in_browser, "query-millis")?.ratio_at_most(1.6).report();

@@ -56,9 +56,12 @@ const FRAME_STATS: &str = "
     const from = window.frameDurations.length;
     await new Promise(resolve => setTimeout(resolve, 6000));
     const durations = window.frameDurations.slice(from).sort((one, other) => one - other);
-    return [durations.length / 6, durations[durations.length >> 1] ?? 0, durations[Math.floor(durations.length * .99)] ?? 0,
-            durations[durations.length - 1] ?? 0,
-            Number(document.querySelector('[data-role=load-chart]')?.dataset.count ?? document.querySelectorAll('[data-role=machine]').length)];";
+    if (durations.length === 0) throw new Error('the page drew no frame');
+    const quantile = (fraction) => durations[Math.floor(durations.length * fraction)];
+    const nodes = document.querySelector('[data-role=load-chart]')?.dataset.count
+        ?? document.querySelectorAll('[data-role=machine]').length;
+    return [durations.length / 6, quantile(0.5), quantile(0.99), durations.at(-1), Number(nodes)];
+";
 
 pub(super) fn stage(dist: &Path) -> Result<(), String> {
     measure(dist, "50 nodes, 1000 messages", BUSY_SCENARIO, 50.0)?;
@@ -75,8 +78,9 @@ fn measure(dist: &Path, name: &str, scenario: &str, expected_nodes: f64) -> Resu
     window.navigate(&format!("{}#{}&at=2000000", server.address(), encode_link(scenario)))?;
     window.find("[data-role='play']")?;
     // Let the simulation finish first, so that only playback is measured. Until then, an overlay
-    // covers the part of the timeline that has not been computed.
-    window.wait_until("!document.querySelector('.unknown') || document.querySelector('.unknown').style.display === 'none'").ok();
+    // covers the part of the timeline that has not been computed. If the page stops simulating
+    // before the end, the wait times out, and playback can be measured all the same.
+    window.wait_until("document.querySelector('.unknown')?.hidden").ok();
     window.click("[data-role='play']")?;
     let stats = window.run_async(FRAME_STATS, &[])?;
     let [rate, median_ms, p99_ms, max_ms, nodes] = numbers(&stats)?[..] else {

@@ -15,7 +15,11 @@ end      60s
 ";
 
 /// Opens a link and plays at top speed until the run ends, or for at most 150 s. The real time
-/// includes simulating ahead, replaying and rendering.
+/// includes simulating ahead, replaying and rendering. Returns the simulated seconds, the real
+/// seconds, the number of commits and the megabytes of memory.
+///
+/// Only the SQL console shows the commits. It starts closed for a scenario that has nothing but a
+/// workload, so the script opens it once the time and the memory have been read.
 const PLAY: &str = "
     const find = (role) => document.querySelector(`[data-role=${role}]`);
     const began = performance.now();
@@ -24,13 +28,17 @@ const PLAY: &str = "
         do await new Promise(resolve => setTimeout(resolve, 50)); while (!isDone() && elapsed() < 150);
     };
     location.hash = arguments[0];
-    await until(() => find('sql-workload'));
+    await until(() => find('toggle-console'));
     find('speed').value = find('speed').max;
     find('speed').dispatchEvent(new Event('input', { bubbles: true }));
     if (find('play').ariaLabel !== 'Pause') find('play').click();
     await until(() => find('play').ariaLabel !== 'Pause');
+    const realSeconds = elapsed(), megabytes = window.wasmBindings.memory_bytes() / 1e6;
+    if (find('play').ariaLabel === 'Pause') find('play').click();
+    if (!find('sql-workload')) find('toggle-console').click();
+    await until(() => find('sql-workload'));
     const commits = Number(document.querySelector('[data-commits]').dataset.commits);
-    return [find('clock').dataset.at / 1e6, elapsed(), commits, window.wasmBindings.memory_bytes() / 1e6];";
+    return [find('clock').dataset.at / 1e6, realSeconds, commits, megabytes];";
 
 pub(super) fn tpcc(dist: &Path) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
