@@ -34,8 +34,10 @@ fn read(files: &[File<'_>], chunk_bytes: usize) -> Result<Input, String> {
     reader.finish()
 }
 
-/// Any problem is either refused or answered. The input is the JSON of a share link, or files as
-/// for [`log`], or a `design.json` followed by parts that are statements to route.
+/// The advisor either refuses a schema and its workload, or recommends a design for them.
+///
+/// The input has one of three forms: the JSON of a share link, a `design.json` followed by parts
+/// that are statements to route, or files as for [`log`].
 pub fn advice(input: &[u8]) {
     let parts = crate::parts(input);
     if let Ok((problem, options)) = serde_json::from_slice(input) {
@@ -43,7 +45,7 @@ pub fn advice(input: &[u8]) {
     } else if let Ok(design) = serde_json::from_slice(parts[0]) {
         route(design, &parts[1..]);
     } else if let Ok(problem) = read(&files(input), usize::MAX) {
-        // Any change of the length selects another target.
+        // The length selects the database system, so that the fuzzer reaches all of them.
         let target = Target::ALL[input.len() % Target::ALL.len()];
         advise(problem, Options { target, ..Options::default() });
     }

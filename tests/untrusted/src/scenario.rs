@@ -85,7 +85,8 @@ fn meaning(scenario: &Scenario) -> String {
 pub fn simulation(input: &[u8]) {
     let parts = crate::parts(input);
     let Ok(text) = str::from_utf8(parts[0]) else { return };
-    // A statement with an error is left out of the run, which the fuzzer can do as well.
+    // A statement with an error would only be left out of the run. The fuzzer can reach the same
+    // run by deleting that statement, so such inputs are not worth their time.
     if language::parse(LABS, text).diagnostics.iter().any(|diagnostic| !diagnostic.is_warning) {
         return;
     }

@@ -20,8 +20,8 @@ const ERROR_TAG: u8 = b'E';
 /// The field of an ErrorResponse that has the SQLSTATE of an internal error.
 const INTERNAL_ERROR_FIELD: &[u8] = b"CXX000";
 
-/// The server answers with whole messages, of which none is an internal error. The proxy then
-/// watches the conversation. The first part is the startup message, which has no tag.
+/// The server answers with whole messages, of which none is an internal error, and the proxy can
+/// follow the resulting conversation. The first part is the startup message, which has no tag.
 pub fn server(input: &[u8]) {
     let parts = parts(input);
     let startup = match parts[0] {

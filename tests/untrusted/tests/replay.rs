@@ -5,9 +5,11 @@ use std::sync::mpsc;
 use std::time::Duration;
 use std::{fs, thread};
 
+use shardlab_advisor::Advisor;
+use shardlab_advisor::model::{Input, Options};
 use shardlab_untrusted as targets;
 
-/// The stack of a main thread, on which the CLI and the fuzzer run. Test threads have less.
+/// The stack size of a main thread, on which the CLI and the fuzzer run. Test threads have less.
 const STACK_BYTES: usize = 8 << 20;
 /// No input needs more than a few seconds, whereas those that revealed a hang took many minutes.
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -80,6 +82,15 @@ fn large_definitions_are_imported_quickly() {
     run(targets::dump, "clauses", format!("create table t ({columns}{checks}a int)"));
     let options = numbered("option# ", 200_000);
     run(targets::dump, "warnings", format!("create table t (a int {options})"));
+}
+
+/// A target returns quietly if it cannot read its input. If the format of a link changed, the tests
+/// that start from this example would pass without reaching the advisor.
+#[test]
+fn the_advisor_accepts_the_example_link() {
+    let link = fs::read_to_string(path("inputs/advice/example_link")).unwrap();
+    let (input, options): (Input, Options) = serde_json::from_str(&link).unwrap();
+    assert!(Advisor::new(input, options).is_ok());
 }
 
 #[test]
