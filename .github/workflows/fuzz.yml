@@ -1,3 +1,4 @@
+# Fuzzes the readers of untrusted input. See "Fuzzing" in CONTRIBUTING.md.
 name: Fuzz
 
 on:
@@ -16,12 +17,18 @@ jobs:
       - uses: actions/checkout@v4
       - uses: ./.github/actions/cache
       # Each run continues from the corpus of the last one, for as long as GitHub keeps it.
-      - uses: actions/cache@v4
+      - uses: actions/cache/restore@v4
         with:
           path: tests/fuzz/corpus
           key: fuzz-corpus-${{ github.run_id }}
           restore-keys: fuzz-corpus-
       - run: cargo xtask fuzz --minutes 10
+      # `actions/cache` saves only after a success, so one failing target would lose the progress of all.
+      - if: ${{ !cancelled() }}
+        uses: actions/cache/save@v4
+        with:
+          path: tests/fuzz/corpus
+          key: fuzz-corpus-${{ github.run_id }}
       - if: failure()
         uses: actions/upload-artifact@v4
         with:
