@@ -139,8 +139,12 @@ async function downloadMainModule() {
   }
 }
 
-/** The files of parts that are being fetched. A part has several, and they share one progress bar and one timeout. */
+/**
+ * The downloads of parts that are in progress, or null if there are none. A part consists of dozens of files, which are
+ * requested together. They form one batch, so that they share one progress bar and one timeout.
+ */
 let batch = null;
+/** The URLs of all files of parts that this page has requested so far. */
 const requestedFiles = new Set();
 
 function startBatch() {
@@ -157,19 +161,28 @@ function startBatch() {
       clearTimeout(timer);
       timer = setTimeout(giveUp, PART_TIMEOUT_MS);
       started.receivedBytes += length;
-      dispatchEvent(new CustomEvent("shardlab-download-progress", { detail: started.receivedBytes / started.expectedBytes }));
+      const fraction = started.receivedBytes / started.expectedBytes;
+      dispatchEvent(new CustomEvent("shardlab-download-progress", { detail: fraction }));
     },
   };
   return started;
 }
 
 function explainPartFailure(error) {
-  if (error.status === 404) return "The site may have been updated since this page was opened. If Retry does not help, reload the page.";
-  if (error instanceof WebAssembly.CompileError || error instanceof WebAssembly.LinkError) return "The downloaded file is incomplete or damaged.";
+  if (error.status === 404) {
+    return "The site may have been updated since this page was opened. If Retry does not help, reload the page.";
+  }
+  // `fetchWasm` throws these for a file that is too short or too long.
+  if (error instanceof WebAssembly.CompileError || error instanceof WebAssembly.LinkError) {
+    return "The downloaded file is incomplete or damaged.";
+  }
   return `The download failed: ${error.message.replace(/\.$/, "")}.`;
 }
 
-/** Fetches one file for the splitter's loader; see xtask/src/bin/wasm_split.rs. web/ui/src/shell.rs reads the results. */
+/**
+ * Fetches one file of a part on behalf of parts.js. The application learns of the progress from an event, and of the
+ * reason for a failure from a global; see web/ui/src/shell.rs.
+ */
 globalThis.shardlabFetchPart = async (url, size) => {
   const current = (batch ??= startBatch());
   current.pendingFiles += 1;
@@ -196,7 +209,10 @@ async function showLinkPreview() {
   linkPreview.hidden = true;
   if (!name) return;
   // The page loads just as well without a preview.
-  const preview = await fetch(`${engine.dataset.linkPreviews}${name}.json`).then((response) => response.json()).catch(() => null);
+  const preview = await fetch(`${engine.dataset.linkPreviews}${name}.json`)
+    .then((response) => response.json())
+    .catch(() => null);
+  // The user may have followed another link in the meantime.
   if (!preview || linkPreview.dataset.name !== name) return;
   linkPreview.querySelector("strong").textContent = preview.title;
   // The markup is part of the build. The Content-Security-Policy blocks `style` attributes, but not the object model.
@@ -227,6 +243,7 @@ async function saveForOffline() {
     clearTimeout(timer);
     timer = setTimeout(save, SAVE_DELAY_MS);
   };
+  // The reply is "all" or "used". End-to-end tests wait for it before they cut the connection.
   serviceWorker.onmessage = ({ data: saved }) => (document.documentElement.dataset.offline = saved);
   serviceWorker.oncontrollerchange = saveSoon;
   addEventListener("hashchange", saveSoon);
@@ -248,7 +265,8 @@ async function start() {
   removeEventListener("hashchange", showLinkPreview);
   // `shardlab` has the API of the JavaScript package, and `loadLabs`.
   const { run, parse, sweep, version, loadLabs, loadQuickJs } = bindings;
-  Object.assign(globalThis, { wasmBindings: bindings, shardlab: { run, parse, sweep, version, loadLabs, loadQuickJs } });
+  globalThis.shardlab = { run, parse, sweep, version, loadLabs, loadQuickJs };
+  globalThis.wasmBindings = bindings;
   // Offline mode is optional: insecure origins and some private windows have no service workers.
   saveForOffline().catch(() => {});
 }

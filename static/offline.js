@@ -1,5 +1,5 @@
-// Service worker for offline use. Trunk's post-build hook prepends three constants: BUILD identifies the build, FILES lists
-// all of its files, and STARTUP_FILES lists those without which no page starts.
+// Service worker for offline use. Trunk's post-build hook prepends three constants: BUILD identifies the build, FILES
+// lists all of its files, and STARTUP_FILES lists those without which no page starts.
 //
 // Most of FILES are parts that load on demand. The worker keeps a part once a page has used it, and fetches the others
 // only if a page asks for the whole site (see `saveForOffline` in load.mjs).
@@ -22,13 +22,14 @@ const addMissing = async (cache, files) => {
 /** The names of the caches of all builds, oldest first. */
 const buildCaches = async () => (await caches.keys()).filter((name) => name.startsWith("shardlab-page-"));
 
+/** Saves the page and its first files. If this fails, the browser keeps the previous worker and tries again later. */
 const precache = async () => {
   const cache = await caches.open(CACHE_NAME);
   // The page's URL is fixed, so revalidate it.
   const page = await fetch("./", { cache: "no-cache" });
   if (!(await page.clone().text()).includes(BUILD)) throw new Error("the server has a different build; a deployment may be in progress");
-  // Whatever opened offline before an update must do so afterwards. The files of two builds do not correspond, so an update
-  // has to save them all.
+  // Whatever opened offline before an update must do so afterwards. The files of two builds do not correspond, so an
+  // update has to save them all.
   const isUpdate = (await buildCaches()).some((name) => name !== CACHE_NAME);
   await addMissing(cache, isUpdate ? FILES : STARTUP_FILES);
   await cache.put("./", page);
@@ -76,8 +77,8 @@ const networkFirst = async (request) => {
 /** Prefers the cache, unless the page is retrying a download, and keeps what it fetches. */
 const cacheFirst = async (event) => {
   const { request } = event;
-  // Any other URL may belong to the previous build, which a tab that is still open needs.
   const cache = await caches.open(CACHE_NAME);
+  // A URL that is not of this build may belong to the previous one, which a tab that is still open needs.
   const cached = OWN_URLS.has(request.url) ? await cache.match(request) : await caches.match(request);
   if (cached && request.cache !== "reload") return cached;
   const response = await fetch(request).catch((error) => cached ?? Promise.reject(error));

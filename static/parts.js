@@ -1,27 +1,36 @@
-// Precedes the script that Leptos's splitter generates to load the parts of the wasm module. The build prepends the
-// constants PARTS_DIR and PART_SIZES; see xtask/src/bin/wasm_split.rs.
+// The beginning of the script that loads the parts of the wasm module in a release build.
+//
+// xtask/src/bin/wasm_split.rs joins three pieces into that script: the constants PARTS_DIR and PART_SIZES, this file,
+// and the loader that Leptos's splitter generates. The generated loader simply calls `fetch`, so it can neither show
+// progress nor say why a download failed. The function below shadows the global `fetch` in order to add both.
 
-/**
- * Hides the global `fetch` from the generated script. In the page, load.mjs then makes the request, and reports its
- * progress and its failure. A web worker has no such hook. Setting the type here spares the host from having to know it.
- */
+/** Downloads the file of a part. `requested` is the URL that the splitter chose, of which only the name is right. */
 async function fetch(requested) {
   const name = requested.pathname.split("/").pop();
   const url = new URL(`${PARTS_DIR}/${name}`, import.meta.url);
-  const inWorker = async (cache = "default") => {
-    const response = await globalThis.fetch(url, { cache });
-    if (response.status === 404) throw new Error("the site may have been updated, so reload the page");
-    const bytes = await response.arrayBuffer();
-    if (response.ok && bytes.byteLength === PART_SIZES[name]) return bytes;
-    // Each job gets a new worker, so this is the only chance to replace a damaged copy in a cache.
-    if (cache === "default") return inWorker("reload");
-    throw new Error(response.ok ? "the file is incomplete or damaged" : `the server answered with status ${response.status}`);
-  };
-  const recordFailure = (error) => {
-    globalThis.shardlabDownloadFailure = `The download failed: ${error.message}.`;
-    throw error;
-  };
-  const bytes = await (globalThis.shardlabFetchPart?.(url, PART_SIZES[name]) ?? inWorker().catch(recordFailure));
+  // In the page, load.mjs makes the request and reports on it. A web worker does not run that script.
+  const fetchPart = globalThis.shardlabFetchPart ?? fetchPartInWorker;
+  const bytes = await fetchPart(url, PART_SIZES[name]);
+  // Browsers compile a response only if it has this type, which not every host sends.
   return new Response(bytes, { headers: { "Content-Type": "application/wasm" } });
 }
 
+/** Returns the bytes of a file. The reason for a failure is left in a global, where web/ui/src/shell.rs reads it. */
+async function fetchPartInWorker(url, size) {
+  const attempt = async (cache) => {
+    const response = await globalThis.fetch(url, { cache });
+    if (response.status === 404) throw new Error("the site may have been updated, so reload the page");
+    const bytes = await response.arrayBuffer();
+    if (response.ok && bytes.byteLength === size) return bytes;
+    // Each job gets a new worker, so this is the only chance to replace a damaged copy in a cache.
+    if (cache === "default") return attempt("reload");
+    if (!response.ok) throw new Error(`the server answered with status ${response.status}`);
+    throw new Error("the file is incomplete or damaged");
+  };
+  try {
+    return await attempt("default");
+  } catch (error) {
+    globalThis.shardlabDownloadFailure = `The download failed: ${error.message}.`;
+    throw error;
+  }
+}

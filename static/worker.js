@@ -8,7 +8,7 @@ async function load({ module, wasm }) {
   return bindings;
 }
 
-// The first message has the URLs of the modules. Requests that arrive while the page's own loads wait in order.
+// The first message has the URLs of the modules. Every later one is a request, which waits until the module has loaded.
 onmessage = ({ data: urls }) => {
   const loading = load(urls);
   onmessage = ({ data }) => loading.then((bindings) => bindings.handle_worker_request(data, urls.quickjs)).catch(fail);

@@ -18,8 +18,8 @@ fn main() -> std::io::Result<()> {
     copy_quickjs_for_tests()
 }
 
-/// The browser tests have no server from which to load QuickJS, so they embed it. If it has not been
-/// built, they get an empty file and skip the scenarios that need it.
+/// The browser tests have no server from which to load QuickJS, so they embed it. If it has not
+/// been built, they get an empty file and skip the scenarios that need it.
 fn copy_quickjs_for_tests() -> std::io::Result<()> {
     println!("cargo::rerun-if-changed={QUICKJS}");
     let out = std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();

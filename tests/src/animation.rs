@@ -1,9 +1,9 @@
 //! `cargo xtask animation`: records the README's animation from the real page.
 //!
 //! The recording follows a visitor who watches the start page's database, kills a leader and adds a
-//! machine. A screenshot takes longer than a frame of the animation, so the page runs in slow motion,
-//! and each screenshot is taken at a fixed time of the page's slowed clock. A slow computer therefore
-//! records the same story as a fast one. FFmpeg then joins the screenshots into a GIF.
+//! machine. A screenshot takes longer than a frame of the animation, so the page runs in slow
+//! motion, and each screenshot is taken at a fixed time of the page's slowed clock. A slow computer
+//! therefore records the same story as a fast one. FFmpeg then joins the screenshots into a GIF.
 
 use std::path::Path;
 use std::process::Command;
@@ -40,6 +40,11 @@ const ADVANCE: &str = "
     while (performance.now() < end) await new Promise(requestAnimationFrame);
     setSpeed(0);";
 
+/// Returns the rectangle of the start page's demo, in the format of FFmpeg's `crop` filter.
+const DEMO_BOUNDS: &str = "
+    const { x, y, width, height } = document.querySelector('.hero-demo').getBoundingClientRect();
+    return [width, height, x, y].map(Math.round).join(':');";
+
 /// Records the page in `dist` and replaces the README's animation.
 pub fn record(dist: &Path) -> Result<(), String> {
     let frames_dir = paths::scratch().join("animation");
@@ -49,7 +54,7 @@ pub fn record(dist: &Path) -> Result<(), String> {
     let window = open_start_page(&server)?;
     for frame in 0..DURATION_SECONDS * FRAMES_PER_SECOND {
         for (second, button) in CLICKS {
-            // The pointer rests on the button before and after the click, so that the viewer sees it.
+            // The button is hovered half a second early, so that the viewer sees what is pressed.
             if frame + FRAMES_PER_SECOND / 2 == second * FRAMES_PER_SECOND {
                 window.hover(button)?;
             } else if frame == second * FRAMES_PER_SECOND {
@@ -59,9 +64,7 @@ pub fn record(dist: &Path) -> Result<(), String> {
         window.run_async(ADVANCE, &[(1000 / FRAMES_PER_SECOND).into()])?;
         window.screenshot(&frames_dir.join(format!("{frame:04}.png")))?;
     }
-    let crop = "const { x, y, width, height } = document.querySelector('.hero-demo').getBoundingClientRect();
-        return [width, height, x, y].map(Math.round).join(':')";
-    let crop = window.run(crop, &[])?;
+    let crop = window.run(DEMO_BOUNDS, &[])?;
     encode(&frames_dir, crop.as_str().ok_or("the start page has no demo")?)
 }
 
@@ -82,7 +85,8 @@ fn open_start_page(server: &StaticServer) -> Result<Window, String> {
 fn encode(frames_dir: &Path, crop: &str) -> Result<(), String> {
     // One palette for all frames, and no dithering, let the GIF store only the pixels that change.
     let filter = format!(
-        "crop={crop},split[a][b];[a]palettegen=max_colors=128[palette];[b][palette]paletteuse=dither=none"
+        "crop={crop},split[a][b];[a]palettegen=max_colors=128[palette];\
+         [b][palette]paletteuse=dither=none"
     );
     let output = paths::root().join(OUTPUT);
     let mut ffmpeg = Command::new("ffmpeg");

@@ -2,8 +2,8 @@
 //!
 //! A lab is the simulation and the views of one kind of system. The first download has only each
 //! lab's keywords, from which the page tells which labs a scenario needs. Do not name
-//! `shardlab::LABS` in this crate: that registry refers to all simulations, and would pull them into
-//! the same file (see [`crate::parts`]).
+//! `shardlab::LABS` in this crate: that registry refers to all simulations, and would pull them
+//! into the same file (see [`crate::parts`]).
 
 use leptos::prelude::{AnyView, ReadSignal};
 use shardlab::lab::{Registration, Registry};
@@ -14,7 +14,7 @@ use wasm_bindgen::prelude::*;
 
 use crate::parts::{Part, part};
 
-/// The downloaded half of a lab.
+/// The code of a lab, which is downloaded on demand. Its [`LabEntry`] is in the first download.
 struct LoadedLab {
     simulation: &'static Registration,
     views: &'static LabUi,
@@ -43,8 +43,8 @@ macro_rules! lab {
     };
 }
 
-// The splitter writes a file for every set of parts that share code, so the number of requests grows
-// quickly with the number of parts. Related labs therefore share one.
+// The splitter writes a file for every set of parts that share code, so the number of requests
+// grows quickly with the number of parts. Related labs therefore share one.
 lab!(PLACEMENT, "the placement lab", engine: placement, views: shardlab_ui_placement, part: placement);
 lab!(RING, "the hash ring lab", engine: ring, views: shardlab_ui_ring, part: ring);
 lab!(QUORUM, "the quorum lab", engine: quorum, views: shardlab_ui_quorum, part: replication);
@@ -59,7 +59,7 @@ lab!(PROGRAM, "the program lab", engine: program, views: shardlab_ui_program, pa
 
 /// All labs. Their drawing layers and panels appear in the order of `entries`.
 pub static LABS: Labs = Labs {
-    // The order decides who parses a shared keyword, so it must be that of `shardlab::LABS`.
+    // The order decides which lab parses a shared keyword, so it must match `shardlab::LABS`.
     simulation_registry: Registry::new(&[
         &RING.registration,
         &PLACEMENT.registration,
@@ -106,7 +106,8 @@ macro_rules! page {
 page!(LEARN_PAGE, "the course", view: shardlab_learn::page, part: course);
 page!(ADVISOR_PAGE, "the advisor", view: shardlab_advisor_page::page, part: advisor_page);
 
-/// Loads all labs. JavaScript must await this before it runs a scenario that the page has not opened.
+/// Loads all labs. JavaScript must await this before it runs a scenario that the page has not
+/// opened.
 ///
 /// # Errors
 /// If a download fails.
@@ -115,7 +116,8 @@ pub async fn load_labs() -> Result<(), JsError> {
     for lab in LABS.entries {
         lab.download.run().await.map_err(|reason| JsError::new(&reason))?;
     }
-    // A scenario with a program then says that it lacks QuickJS, and how to load that.
+    // QuickJS is a separate download. Installing its provider lets the error of a `program`
+    // statement say that QuickJS is missing, and how to load it.
     crate::parts::load_from!(program, (), shardlab_web_quickjs::install())
         .await
         .map_err(|reason| JsError::new(&reason))

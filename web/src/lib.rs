@@ -1,8 +1,8 @@
 //! The Shardlab page: the application with all labs registered.
 //!
-//! This is the only crate of the page that names the labs, which it does in `labs`. `parts` explains
-//! how they are downloaded separately. The same wasm module also runs inside web workers, whose jobs
-//! are in `worker`. `console`, `bench` and `preview` export functions to JavaScript.
+//! This is the only crate of the page that names the labs, which it does in `labs`. `parts`
+//! explains how they are downloaded separately. The same wasm module also runs inside web workers,
+//! whose jobs are in `worker`. `console`, `bench` and `preview` export functions to JavaScript.
 //! `web/README.md` has a map of the other crates.
 
 pub mod bench;
@@ -36,14 +36,15 @@ pub fn start() {
 /// The application with all labs and pages.
 #[component]
 pub fn Page() -> impl IntoView {
-    // `static/load.mjs` keeps writing to the preview's element.
+    // The preview is adopted and not copied, because `static/load.mjs` keeps writing to it.
     let link_preview = adopt(".shell-preview");
     let hero_still = adopt(".hero-still");
     let (learn_page, advisor_page) = (labs::LEARN_PAGE, labs::ADVISOR_PAGE);
     view! { <App labs=&LABS learn_page advisor_page link_preview hero_still /> }
 }
 
-/// A view that shows an element of the static start page, which thereby outlives that page.
+/// A view that moves an element of the static start page into the application. The element is
+/// looked up now, because that page is removed once the application has mounted.
 fn adopt(selector: &str) -> ViewFn {
     let element = StoredValue::new_local(document().query_selector(selector).ok().flatten());
     ViewFn::from(move || {

@@ -1,13 +1,18 @@
 //! Divides the wasm module into parts that load separately.
 //!
-//! The whole page is compiled as one module. In a release build, Leptos's splitter then cuts it at
-//! the *split points* that [`load_from!`] marks. Code that only a part's split points can reach moves
-//! into that part's file, code that several parts reach moves into a file that they share, and the
-//! rest stays in the first download.
+//! Most links need only one lab, and should not have to download the others. The whole page is
+//! nevertheless compiled as one module. In a release build, Leptos's splitter then cuts it at
+//! the *split points* that [`load_from!`] marks. Code that only a part's split points can reach
+//! moves into that part's file, code that several parts reach moves into a file that they share,
+//! and the rest stays in the first download.
 //!
 //! A split point returns plain values, such as a function pointer. The first download calls through
 //! that pointer, which the splitter cannot follow. Conversely, naming a function of a lab anywhere
 //! outside a split point pulls it, and all that it calls, back into the first download.
+//!
+//! For example, `load_from!(sql, fn(u32) -> Vec<f64>, time_sql).await` downloads the files of the
+//! part `sql` and yields a pointer to `time_sql`. That function and the SQL engine behind it are in
+//! those files, because nothing in the first download names them.
 //!
 //! In a development build there is only one file, and a split point returns at once. The page still
 //! loads its parts in the same order, so both builds run the same logic.
@@ -39,7 +44,11 @@ macro_rules! load_from {
     };
 }
 
-/// The initializer of `static $static: Part<$type>`, whose contents are `$value` in the part `$part`.
+/// The initializer of `static $static: Part<$type>`, whose contents are `$value` in the part
+/// `$part`. `$name` is what the user is told is loading.
+///
+/// The macro needs the name of the static because a [`Download`] consists of function pointers,
+/// which cannot capture the place in which they store the contents.
 macro_rules! part {
     ($static:ident: $type:ty, $part:ident, $name:literal, $value:expr) => {
         $crate::parts::Part {
@@ -71,7 +80,8 @@ pub(crate) struct Part<T> {
     pub(crate) download: Download,
 }
 
-/// The splitter's error has no details, so ask the page's loader, which made the request.
+/// The reason for a failed download. The splitter's error has no details, so they come from the
+/// script that made the request.
 pub(crate) fn explain(_: SplitLoaderError) -> String {
     shardlab_ui::shell::download_failure()
 }

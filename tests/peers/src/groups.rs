@@ -1,11 +1,13 @@
-//! Multi-Raft overhead on three simulated hosts.
+//! Measures what it costs three simulated hosts to run many Raft groups instead of one.
 //!
-//! Idle: counts simulator events for ten seconds, after eight seconds for the groups to elect
-//! leaders and quiesce (stop sending heartbeats).
+//! Idle groups should cost almost nothing. They get eight seconds to elect leaders and to
+//! *quiesce*, which means to stop sending heartbeats. The simulator's events are then counted for
+//! ten seconds.
 //!
-//! Loaded: proposes 64 16-byte commands per millisecond to the groups in turn, for two seconds,
-//! with 0.5 ms of batching. Reports the CPU time (best of three runs), messages and disk writes per
-//! proposal.
+//! Under load, the hosts should combine the messages and disk writes of all groups, for which they
+//! wait 0.5 ms. For two seconds, 64 commands of 16 bytes are proposed per millisecond, to the
+//! groups in turn. The CPU time, the messages and the disk writes of the fastest run are reported
+//! per proposal.
 
 use std::rc::Rc;
 

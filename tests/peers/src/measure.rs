@@ -46,7 +46,7 @@ pub(crate) struct ResidentMemory {
 }
 
 impl ResidentMemory {
-    /// Reports a skipped measurement unless the system is Linux.
+    /// Reads the sizes on Linux. Elsewhere, reports a skipped measurement and returns `None`.
     pub(crate) fn read_or_skip() -> Option<Self> {
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
         let megabytes = |field: &str| {

@@ -5,8 +5,8 @@
 //! For example, it prints `a or b and c` as `(a) OR ((b) AND (c))`. If the parsers agree, our two
 //! trees are equal.
 //!
-//! The method assumes that redundant parentheses leave no trace in our tree. That is false in three
-//! places, where `parenthesize` therefore adds none.
+//! The method assumes that redundant parentheses leave no trace in our tree. That is false for
+//! chains of operators, signed literals and subqueries, around which `parenthesize` adds none.
 
 use std::ops::ControlFlow;
 
@@ -82,15 +82,19 @@ fn parenthesize(text: &str) -> Option<String> {
     Some(statements.iter().map(|statement| format!("{statement};")).collect())
 }
 
-/// Our AST's debug output, without span offsets and expression heights.
+/// Our AST's debug output, without the source offsets and expression heights that parentheses
+/// change. `None` if we reject the text.
 fn normalized_ast(text: &str) -> Option<String> {
     let statements = parse(text, Dialect::Sqlite).ok()?;
     let debug_text = format!("{statements:?}");
-    let is_ignored_field = |word: &&str| ["start:", "end:", "height:"].contains(word);
-    let mut previous = "";
-    let words = debug_text.split(' ').filter(|word| {
+    let mut normalized = String::new();
+    let mut follows_ignored_field = false;
+    for word in debug_text.split(' ') {
         let is_number = word.starts_with(|first: char| first.is_ascii_digit());
-        !(is_ignored_field(&std::mem::replace(&mut previous, word)) && is_number)
-    });
-    Some(words.collect())
+        if !(follows_ignored_field && is_number) {
+            normalized.push_str(word);
+        }
+        follows_ignored_field = matches!(word, "start:" | "end:" | "height:");
+    }
+    Some(normalized)
 }

@@ -76,6 +76,7 @@ impl conhash::Node for NamedNode {
 
 /// Looks up all keys. The results are summed only so that the compiler cannot skip the lookups.
 type BatchLookup = Box<dyn Fn(&[u64]) -> u64>;
+/// A lookup function under measurement, with the name by which `bench_lookups` finds its time.
 type Contestant = (&'static str, BatchLookup);
 
 /// Generic, so that `lookup` is inlined into the timed loop.
@@ -95,7 +96,7 @@ struct RingPoint {
 struct ReferenceRing(Vec<RingPoint>);
 
 impl ReferenceRing {
-    /// The node's positions on the ring in ascending order, each paired with the node.
+    /// The node's points, in ascending order.
     fn points(node: u32) -> Vec<RingPoint> {
         let point =
             |number| RingPoint { position: mix(u64::from(node) << 32 | u64::from(number)), node };

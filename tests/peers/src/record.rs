@@ -7,15 +7,16 @@
 //! The target applies to pgbench's default workload. The read-only one is the worst case for any
 //! proxy, because the server does almost nothing but wait for the network.
 
-use shardlab_advisor_cli::Result;
-use shardlab_advisor_cli::servers::{self, Directory, Package, Postgres, free_ports};
-use shardlab_bench_report::{Measurement, Peer, Target, median, report_skipped};
-use shardlab_record::{Proxy, Recording, TransactionMode, Upstream, ValuePolicy};
 use std::io;
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::Arc;
 use std::thread;
+
+use shardlab_advisor_cli::Result;
+use shardlab_advisor_cli::servers::{self, Directory, Package, Postgres, free_ports};
+use shardlab_bench_report::{Measurement, Peer, Target, median, report_skipped};
+use shardlab_record::{Proxy, Recording, TransactionMode, Upstream, ValuePolicy};
 
 /// The proxy should keep 80 % of the direct throughput.
 const MAX_TIME_RATIO: f64 = 1.0 / 0.8;

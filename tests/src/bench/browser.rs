@@ -2,6 +2,9 @@
 //!
 //! `dist` is the directory of the built page. The kernel is the bare event simulator; a session
 //! runs a whole scenario on it.
+//!
+//! The measurements are taken on the start page, so the memory includes that of its running
+//! cluster.
 
 use std::path::Path;
 

@@ -1,10 +1,10 @@
 //! Speed and responsiveness of endless runs at the live edge.
 //!
-//! Each scenario is opened at 20 s and played in real time. Its frame rate is compared with that of
-//! the same page while paused, which is the most that this browser can do. A node is then crashed
-//! and restarted.
-//! The playhead then jumps back a few times, and finally the run plays as fast as it can. A latency
-//! ends when the browser has painted the result.
+//! The *live edge* is the latest moment of a run, where the page must simulate and draw at once.
+//! Each scenario is opened at 20 s and played there in real time. Its frame rate is also measured
+//! while paused, which is the most that this browser can do. A node is then crashed and restarted,
+//! the playhead jumps back a few times, and finally the run plays as fast as it can. A latency ends
+//! when the browser has painted the result.
 
 use std::path::Path;
 
@@ -18,6 +18,7 @@ use crate::paths;
 const START_MICROS: u64 = 20_000_000;
 const MIN_TPCC_SPEED: f64 = 4.0;
 
+/// Performs the steps above. The key `1` selects the first node, and `c` crashes or restarts it.
 const MEASURE: &str = "
     const find = (role) => document.querySelector(`.lab [data-role=${role}]`);
     const simulatedMs = () => find('clock').dataset.at / 1000;

@@ -149,21 +149,28 @@ fn report_link_downloads(dist: &Path) -> Result<(), String> {
 fn report_time_to_interactive(dist: &Path, encoding: Encoding) -> Result<(), String> {
     let site = StaticServer::compressed(dist, encoding)?;
     let no_slowdown = 1;
-    let [time, longest_task, kilobytes] = throttled_loads(&site, no_slowdown)?;
+    let load = throttled_loads(&site, no_slowdown)?;
     let row =
         |name: &str, value, unit| Measurement::new(format!("{encoding:?}: {name}"), value, unit);
-    row("time to interactive", time, "ms").at_most(MAX_INTERACTIVE_MS).report();
-    row("downloaded by then", kilobytes, "kB").report();
-    row("longest task over 50 ms, if any", longest_task, "ms").report();
+    row("time to interactive", load.interactive_ms, "ms").at_most(MAX_INTERACTIVE_MS).report();
+    row("downloaded by then", load.kilobytes, "kB").report();
+    row("longest task over 50 ms, if any", load.longest_task_ms, "ms").report();
 
-    let [time, ..] = throttled_loads(&site, CPU_SLOWDOWN)?;
+    let time = throttled_loads(&site, CPU_SLOWDOWN)?.interactive_ms;
     row(&format!("time to interactive with a {CPU_SLOWDOWN}x slower CPU"), time, "ms").report();
     Ok(())
 }
 
-/// Loads the page with a cold cache. Returns the medians of time to interactive, longest task and
-/// kB transferred.
-fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[f64; 3], String> {
+/// The cost of loading the start page until it is interactive.
+struct LoadCost {
+    interactive_ms: f64,
+    /// Zero if no task exceeded 50 ms, since the browser reports no shorter ones.
+    longest_task_ms: f64,
+    kilobytes: f64,
+}
+
+/// Loads the page several times with a cold cache, and returns the median of each cost.
+fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<LoadCost, String> {
     const RESULTS: &str = "return [interactiveAt, longest,
         performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0) / 1e3]";
     let network = json!({
@@ -190,5 +197,6 @@ fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[f64; 3], S
             samples.push(results[index].as_f64().ok_or("the page reported no load timings")?);
         }
     }
-    Ok(samples.map(median))
+    let [interactive_ms, longest_task_ms, kilobytes] = samples.map(median);
+    Ok(LoadCost { interactive_ms, longest_task_ms, kilobytes })
 }

@@ -66,8 +66,10 @@ impl LazyPage {
 /// The page shown while a route's code downloads.
 fn loading_page(status: AnyView, details: Option<AnyView>) -> AnyView {
     let header = (!url::current().embed).then(|| view! { <SiteHeader /> });
-    view! { <div class="gallery-page">{header}<main class="shell-body">{status}{details}</main></div> }
-        .into_any()
+    view! {
+        <div class="gallery-page">{header}<main class="shell-body">{status}{details}</main></div>
+    }
+    .into_any()
 }
 
 /// The page that a URL opens.
@@ -235,8 +237,8 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         }
         let ResolvedLink { text, notice } = resolve_link(&url_state.encoded_scenario);
         // The layout and the notice are fixed when the page is mounted, so changing either needs a
-        // new page.
-        // A revision that waits for a lab needs one too, which then opens it at the link's time.
+        // new page. So does a revision whose lab is missing: the player cannot seek to the link's
+        // time until the download has completed.
         let needs_new_page = url_state.embed != is_embedded
             || notice.is_some()
             || player.labs.missing_download(&text).is_some();

@@ -5,7 +5,8 @@
 //! linked in, but loaded on first use. Until then, a `program` statement is an error, so a caller
 //! awaits [`load`] before it opens such a scenario.
 //!
-//! Each thread has its own engine, so a worker loads QuickJS again, usually from the browser's cache.
+//! Each thread has its own engine, so a worker loads QuickJS again, usually from the browser's
+//! cache.
 
 mod guest;
 

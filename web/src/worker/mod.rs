@@ -66,7 +66,8 @@ pub async fn handle_worker_request(
     Ok(())
 }
 
-/// Loads the part `$part` of the module, and evaluates `$run` in it. `$run` may use `$job` and await.
+/// Loads the part `$part` of the module, and evaluates `$run` in it. `$run` may use `$job` and
+/// await.
 macro_rules! run_in {
     ($part:ident, $job:ident: $type:ty => $run:expr) => {{
         type Run = fn($type) -> Pending<()>;
@@ -75,7 +76,8 @@ macro_rules! run_in {
     }};
 }
 
-/// The error describes a download that has failed.
+/// Downloads the labs and the part that a request needs, and then runs its job. A job reports its
+/// own failures, so the error here always describes a download.
 async fn run_request(request: Request) -> Result<(), String> {
     if let Some(scenario) = scenario_of(&request) {
         crate::LABS.load_for(&scenario).await?;
@@ -103,7 +105,7 @@ async fn run_request(request: Request) -> Result<(), String> {
     Ok(())
 }
 
-/// A scenario that needs the same labs as the request's job, if that runs any.
+/// A scenario that needs the same labs as the request's job, or `None` if the job needs no lab.
 fn scenario_of(request: &Request) -> Option<String> {
     match request {
         Request::Sweep(SweepJob { scenario, .. })

@@ -4,10 +4,10 @@ use std::pin::Pin;
 
 use shardlab_layout::wording::capitalize;
 
-/// A handle to one such file. Each thread loads its own copy.
+/// A handle to a file that is fetched on demand. The page and each web worker load their own copy.
 #[derive(Clone, Copy)]
 pub struct Download {
-    /// Completes the sentence "Loading …".
+    /// Completes the sentence "Loading …". Downloads are compared by name, so it must be unique.
     pub name: &'static str,
     pub is_loaded: fn() -> bool,
     /// May be called again, both during a download and after a failed one.
@@ -33,7 +33,7 @@ impl Download {
     /// Loads the file.
     ///
     /// # Errors
-    /// Sentences for the user that name the file and the cause.
+    /// Returns a message for the user that names the file and the cause of the failure.
     pub async fn run(self) -> Result<(), String> {
         let explain = |cause| format!("{} could not be loaded. {cause}", capitalize(self.name));
         (self.load)().await.map_err(explain)

@@ -81,7 +81,7 @@ impl Labs {
     /// Downloads whatever the scenario `text` still needs.
     ///
     /// # Errors
-    /// The sentence of the first download that fails.
+    /// Returns the message of the first download that fails.
     pub async fn load_for(&self, text: &str) -> Result<(), String> {
         while let Some(download) = self.missing_download(text) {
             download.run().await?;

@@ -13,7 +13,8 @@ pub fn show_crash_screen(message: &str) {
     call("shardlabShowCrashScreen", message);
 }
 
-/// The name of the window's event whose `detail` is the completed fraction of the current downloads.
+/// The name of the window's event whose `detail` is the completed fraction of the current
+/// downloads.
 pub const DOWNLOAD_PROGRESS_EVENT: &str = "shardlab-download-progress";
 
 /// Why the download of a part of the module has just failed, as a sentence.
@@ -24,8 +25,8 @@ pub fn download_failure() -> String {
     recorded.unwrap_or_else(|| "The downloaded file is damaged.".to_owned())
 }
 
-/// Fills the static page's `.shell-preview` element with the recorded picture of the scenario in the
-/// address bar, if that is a gallery example.
+/// Fills the static page's `.shell-preview` element with the recorded picture of the scenario in
+/// the address bar, if that is a gallery example.
 pub fn show_link_preview() {
     call("shardlabShowLinkPreview", "");
 }

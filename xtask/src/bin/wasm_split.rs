@@ -66,7 +66,8 @@ fn main() -> Result<()> {
         sizes.insert(name, fs::metadata(&optimized)?.len());
     }
 
-    // The prelude redirects the loader's requests, and leaves the rest of that script as it is.
+    // `static/parts.js` goes before the loader and takes over its requests, so that the generated
+    // code needs no editing.
     let constants =
         format!("const PARTS_DIR = {};\nconst PART_SIZES = {};\n", json!(parts_dir), json!(sizes));
     let prelude = shell::read(&root().join("static/parts.js"))?;
@@ -74,8 +75,8 @@ fn main() -> Result<()> {
     shell::write(&dist.join(loader), constants + &prelude + &script)
 }
 
-/// Optimizes a module for size. Sorting by name puts the instances of a generic function next to each
-/// other, where gzip's small window can exploit their similarity.
+/// Optimizes a module for size. Sorting by name puts the instances of a generic function next to
+/// each other, where gzip's small window can exploit their similarity.
 fn optimize(input: &Path, output: &Path) -> Result<()> {
     let passes = ["-Oz", "--reorder-functions-by-name"];
     run(command("wasm-opt").args(passes).arg(input).arg("-o").arg(output))

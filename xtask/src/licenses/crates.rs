@@ -84,7 +84,8 @@ impl Crate {
     }
 
     /// Many crates are published without the license file at the root of their repository. Such a
-    /// crate gets a line that credits its authors, and the standard text of a license that it offers.
+    /// crate gets a line that credits its authors, and the standard text of a license that it
+    /// offers.
     fn standard_texts(&self) -> Result<Vec<String>> {
         // Old manifests separate the alternatives with a slash.
         let alternatives = self.license.replace('/', " OR ");

@@ -114,7 +114,8 @@ fn render(product: &str, components: &[Component]) -> String {
     let mut notice = format!(
         "{BYTE_ORDER_MARK}Third-party licenses\n\n\
          {product} is available under the MIT License or the Apache License 2.0.\n\
-         It contains the following work of others. The numbers refer to the texts after the list.\n\n"
+         It contains the following work of others. \
+         The numbers refer to the texts after the list.\n\n"
     );
     let mut distinct_texts = Vec::new();
     for Component { title, texts } in components {

@@ -1,8 +1,8 @@
 //! Builds the web page with Trunk, and the JavaScript package with wasm-pack.
 //!
 //! A development build of the page is one unoptimized wasm module. A release build is optimized for
-//! size and split into parts by the post-build hook (see `post_build`). Each function first installs
-//! the tools that it needs.
+//! size and split into parts by the post-build hook (see `post_build`). Each function first
+//! installs the tools that it needs.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -197,8 +197,9 @@ mod tests {
         Ok(shell::stdout(&mut tree)?.lines().map(crate_of).collect())
     }
 
-    /// If a dev-dependency enables a feature of a shared crate, `wasm-pack test` compiles everything
-    /// above that crate a second time. The remedy is to enable the feature in `web/Cargo.toml`.
+    /// If a dev-dependency enables a feature of a shared crate, `wasm-pack test` compiles
+    /// everything above that crate a second time. The remedy is to enable the feature in
+    /// `web/Cargo.toml`.
     #[test]
     fn page_and_browser_tests_share_one_build() -> Result<()> {
         let in_page = crates_with_features("normal,build")?;

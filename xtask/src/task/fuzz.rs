@@ -24,8 +24,9 @@ const SEPARATOR: &[u8] = b"\n====\n";
 /// Longer string literals are messages rather than keywords.
 const MAX_KEYWORD_BYTES: usize = 32;
 
-/// The code forbids `unsafe`, so a sanitizer would find nothing, and would need a nightly compiler.
-/// The dictionaries take the place of tracing comparisons, which slows every run down.
+/// The readers have no `unsafe` code, so a sanitizer would find nothing, and would need a nightly
+/// compiler. libFuzzer can learn keywords by tracing comparisons, but that slows every run down,
+/// and the dictionaries already supply them.
 const BUILD_OPTIONS: &str = "--dev --sanitizer none --no-trace-compares";
 /// An input counts as a failure if it takes a minute or 2 GB. Fast inputs are mutated more often.
 const LIBFUZZER_OPTIONS: [&str; 4] =
@@ -172,6 +173,7 @@ fn read_with_name(file: &Path) -> Result<Vec<u8>> {
     Ok([name, b"\n", &shell::read_bytes(file)?].concat())
 }
 
+/// Spells every byte as `\xNN`, which is how a dictionary writes one that is not printable.
 fn escape(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("\\x{byte:02x}")).collect()
 }

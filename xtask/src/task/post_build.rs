@@ -50,6 +50,7 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
         course_attributes += &format!(r#"data-{name}="{url}" "#);
     }
     let html = add_exercise_files(dist, &html)?;
+    shell::write(&dist.join(licenses::FILE), licenses::for_page()?)?;
 
     let listing = list_files(dist, &index, &html)?;
     // Link previews are not listed for offline use, because a cached page loads at once.
@@ -64,8 +65,8 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     write_service_worker(dist, &listing)
 }
 
-/// Writes the files that the exercises need, and returns `html` with a link to each. Browsers do not
-/// fetch a link whose relation they do not know, so the page can load these on first use.
+/// Writes the files that the exercises need, and returns `html` with a link to each. Browsers do
+/// not fetch a link whose relation they do not know, so the page can load these on first use.
 fn add_exercise_files(dist: &Path, html: &str) -> Result<String> {
     let files = [
         ("quickjs", "wasm", shell::read_bytes(&quickjs::ensure_built()?)?),
@@ -77,7 +78,6 @@ fn add_exercise_files(dist: &Path, html: &str) -> Result<String> {
         let url = write_hashed(dist, name, extension, content)?;
         links += &format!(r#"<link rel="{name}" href="{url}" />"#);
     }
-    shell::write(&dist.join(licenses::FILE), licenses::for_page()?)?;
     replace_once(html, ENGINE_LINK, &(links + ENGINE_LINK))
 }
 
@@ -128,7 +128,8 @@ fn write_service_worker(dist: &Path, listing: &FileListing) -> Result<()> {
     shell::write(&dist.join("offline.js"), constants + &service_worker)
 }
 
-/// Whether every page needs the file: the main module, the scripts that belong to it, and the icon.
+/// Whether every page needs the file. Those are the icon and the files whose names begin with
+/// `shardlab`: the main module, its scripts and the web manifest.
 fn is_needed_at_startup(url: &str) -> bool {
     let is_part = url.contains("_parts/");
     (url.starts_with("./shardlab") && !is_part) || url == "./icon.svg"
@@ -157,8 +158,8 @@ fn preview_records() -> Result<Vec<String>> {
     Ok(records)
 }
 
-/// Writes one small file for each gallery scenario, with the title and the picture that a link to it
-/// shows while the engine arrives. Returns the URL of their directory.
+/// Writes one small file for each gallery scenario, with the title and the picture that a link to
+/// it shows while the engine arrives. Returns the URL of their directory.
 fn write_link_previews(dist: &Path, records: &[String]) -> Result<String> {
     let scenarios = shell::files(&root().join("static/scenarios"))?;
     let mut previews = BTreeMap::new();

@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use xtask::shell::{self, cargo, command, root, stdout, target_dir};
 use xtask::{licenses, quickjs};
 
@@ -81,10 +81,13 @@ fn write_notes() -> Result<PathBuf> {
 
 /// The text under the heading `## VERSION`, which may continue with a date.
 fn changelog_section<'a>(changelog: &'a str, version: &str) -> Result<&'a str> {
-    let sections = changelog.split("\n## ").skip(1).filter_map(|section| section.split_once('\n'));
-    let mut sections = sections.map(|(heading, text)| (heading.split(' ').next(), text.trim()));
-    let found = sections.find(|(named, text)| *named == Some(version) && !text.is_empty());
-    found.map(|(_, text)| text).with_context(|| format!("the changelog has nothing on {version}"))
+    for section in changelog.split("\n## ").skip(1) {
+        let Some((heading, text)) = section.split_once('\n') else { continue };
+        if heading.split(' ').next() == Some(version) && !text.trim().is_empty() {
+            return Ok(text.trim());
+        }
+    }
+    bail!("the changelog has nothing on {version}")
 }
 
 fn archive_page(dist: &Path) -> Result<PathBuf> {
@@ -151,7 +154,8 @@ fn try_cli_archive(archive: &Path, name: &str) -> Result<()> {
     let grade = || shardlab("exercise grade echo echo.js");
     grade()?;
 
-    // On the machine that built it, the binary could also have found the checkout's QuickJS.
+    // On the machine that built it, the binary could also have found the checkout's QuickJS. If
+    // damaging the archive's copy makes grading fail, that copy is the one in use.
     shell::write(&unpacked.join(QUICKJS_FILE), "damaged")?;
     ensure!(grade().is_err(), "the binary ignores the {QUICKJS_FILE} next to it");
     Ok(())

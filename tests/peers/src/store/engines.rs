@@ -11,8 +11,8 @@ use shardlab::storage::disk::{
     BlockRead, DiskEngine, EngineConfig, EngineOutput, Files, StorageBugs, StorageOp,
     StorageResponse, btree, lsm,
 };
-// `key` and `value` encode a key ID and a sequence number as fixed-size byte arrays.
 
+// `key` and `value` encode a key ID and a sequence number as fixed-size byte arrays.
 use super::files::{Disk, KEY_BYTES, VALUE_BYTES, key, value};
 
 /// Cache size in bytes.

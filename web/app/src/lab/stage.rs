@@ -129,14 +129,14 @@ pub fn Stage(
     };
     let drawn_labs = watch_drawn_labs(player);
     let (width, height) = (move || size.get().width, move || size.get().height);
-    let layers = move |loaded: Vec<usize>| {
+    let layers = move |labs: Vec<usize>| {
         let layers_of = |index| {
             let lab_ui = player.labs.view(index);
             let StageLayers { drawing, overlay } = (lab_ui.stage)(stage_context(lab_ui));
             (drawing, overlay)
         };
         let (drawings, overlays): (Vec<_>, Vec<_>) =
-            untrack(|| loaded.into_iter().map(layers_of).unzip());
+            untrack(|| labs.into_iter().map(layers_of).unzip());
         view! {
             <svg
                 class="stage-drawing"

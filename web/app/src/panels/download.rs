@@ -14,8 +14,11 @@ use shardlab_ui::shell::DOWNLOAD_PROGRESS_EVENT;
 use shardlab_ui::widgets::button::Button;
 use web_sys::CustomEvent;
 
-/// Runs the downloads that `missing` names, one after another, and shows `content` once it names
-/// none. From then on `missing` is ignored. Until then, `frame` lays out the status of the download.
+/// Shows `content` once everything that it needs has been downloaded.
+///
+/// `missing` returns the next download, and is asked again after each one. Meanwhile, `frame`
+/// receives a view of the download's progress and places it on the page. Once `content` is shown,
+/// it stays, even if `missing` names another download later.
 pub fn after_downloads(
     missing: impl Fn() -> Option<Download> + Send + Sync + 'static,
     frame: impl Fn(AnyView) -> AnyView + Send + Sync + 'static,
@@ -45,6 +48,7 @@ pub fn DownloadAfterEdit(player: Player) -> impl IntoView {
 struct DownloadQueue {
     /// Changes only with the download's name, so that typing does not restart one that has failed.
     next: Memo<Option<Download>>,
+    /// Makes `next` ask again, since a completed download changes no signal by itself.
     arrived: Trigger,
 }
 

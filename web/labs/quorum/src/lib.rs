@@ -8,8 +8,8 @@
 //!
 //! - A key's *preference list* is the N nodes that should store it, its *replicas*, ranked from 1.
 //!   A write waits for W of them, and a read for R.
-//! - The *write set* is the nodes whose acknowledgements completed a write, and the *read set* those
-//!   whose answers completed a read. If R + W > N, the two must share a node.
+//! - The *write set* is the nodes whose acknowledgements completed a write, and the *read set*
+//!   those whose answers completed a read. If R + W > N, the two must share a node.
 //! - Under a *sloppy* quorum, a *fallback* node outside that list stands in for a replica that is
 //!   down. It keeps the write as a *hint*, and hands it off when the replica is back.
 //! - *Siblings* are concurrent values of one key. The views separate them with `|`.

@@ -71,7 +71,8 @@ pub(crate) fn play_command(player: Player, command: &str) {
 
 /// Adds the SQL to the scenario as a statement of `client`.
 pub(crate) fn submit_sql(player: Player, client: &str, text: &str) {
-    // Playback may be set to pause at the reply to an earlier statement, which would interrupt this one.
+    // Playback may be set to pause at the reply to an earlier statement, which would interrupt this
+    // one.
     player.breakpoint.set(None);
     inject(player, &command::to_scenario_line(client, text), STATEMENT_MICROS);
 }

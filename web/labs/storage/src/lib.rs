@@ -1,8 +1,8 @@
 //! Views of the storage lab: engine structure, and measured versus expected amplification.
 //!
 //! Each cluster is one node that runs a storage engine. Its panel says in a sentence how the engine
-//! is doing, shows the path of a write in a `picture`, and ends with the measured costs. The Results
-//! view compares those costs with the textbook's estimates.
+//! is doing, shows the path of a write in a `picture`, and ends with the measured costs. The
+//! Results view compares those costs with the textbook's estimates.
 
 mod btree;
 mod closeup;

@@ -2,9 +2,9 @@
 //!
 //! - `story` tells a section with beats, one picture and one thought at a time.
 //! - `task` lets the learner act on the picture, and checks the answer.
-//! - Any other section is an *article*: prose, beside the picture of its run if it has one. The text
-//!   of an `interview` question is revealed bit by bit, and a recap has a `review` of its lesson's
-//!   pictures.
+//! - Any other section is an *article*: prose, beside the picture of its run if it has one. The
+//!   text of an `interview` question is revealed bit by bit, and a recap has a `review` of its
+//!   lesson's pictures.
 //!
 //! `run` owns the simulation, which `picture` displays. `blocks` renders predictions and switches,
 //! and `navigation` links to the other steps.

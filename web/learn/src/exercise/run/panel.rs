@@ -64,7 +64,8 @@ fn simulation(bench: Workbench, run: &Run, scenario: &str) -> AnyView {
             player.stage_mode.set(StageMode::Nodes);
             is_drawn.set(true);
         }
-        // The learner who has just added a fault is watching its effect, and must not be moved away.
+        // The learner who has just added a fault is watching its effect, and must not be moved
+        // away.
         if !is_modified.get_untracked() {
             untrack(|| present(bench, player, &outcome, &program));
         }

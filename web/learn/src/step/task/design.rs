@@ -15,8 +15,8 @@ use web_sys::HtmlElement;
 
 use crate::prose::inline;
 
-/// Selects the text fields that are followed by an error. Menus and checkboxes are left out, because
-/// they return to their accepted value.
+/// Selects the text fields that are followed by an error. Menus and checkboxes are left out,
+/// because they return to their accepted value.
 const REFUSED_FIELDS: &str = ".learn-design label:has(+ .builder-feedback) \
                               :is(input:not([type=checkbox]), textarea)";
 
