@@ -12,6 +12,7 @@ use shardlab_ui::export;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Edit, Session, csv};
 use shardlab_ui::views::chart::Tables;
+use shardlab_ui::views::chart::export_menu::without_formula;
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
 use shardlab_worker::{Attachments, Worker};
@@ -178,7 +179,7 @@ fn declare_all_strategies(player: Player) {
 fn csv(lines: &[Vec<String>]) -> String {
     let mut table = Vec::new();
     for line in lines {
-        csv::push_row(&mut table, line);
+        csv::push_row(&mut table, line.iter().map(String::as_str).map(without_formula));
     }
     String::from_utf8_lossy(&table).into_owned()
 }
@@ -317,5 +318,11 @@ mod tests {
             [vec!["name".to_owned(), "moved".to_owned()], vec!["a".to_owned(), "9 %".to_owned()]];
         assert_eq!(csv(&lines), "\"name\",\"moved\"\n\"a\",\"9 %\"\n");
         assert_eq!(markdown(&lines), "| name | moved |\n| --- | --- |\n| a | 9 % |\n");
+    }
+
+    /// `place @SUM(1+1): jump, 3 nodes` is a valid statement, and may come from a stranger's link.
+    #[test]
+    fn name_of_a_placement_is_not_exported_as_a_formula() {
+        assert_eq!(csv(&[vec!["@SUM(1+1)".to_owned()]]), "\"'@SUM(1+1)\"\n");
     }
 }

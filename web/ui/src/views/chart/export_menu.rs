@@ -83,9 +83,12 @@ fn csv_with_source(mut rows: Vec<Vec<String>>, title: String, link: String) -> S
     String::from_utf8_lossy(&text).into_owned()
 }
 
+/// Escapes a cell of a CSV file that a spreadsheet would read as a formula.
+///
 /// Titles and labels may come from a stranger's link, and a spreadsheet would run a cell such as
 /// `=HYPERLINK(…)` as a formula. A leading apostrophe marks the cell as text.
-fn without_formula(cell: &str) -> String {
+#[must_use]
+pub fn without_formula(cell: &str) -> String {
     let starts_formula = cell.trim_start().starts_with(['=', '+', '-', '@']);
     let is_number = cell.parse::<f64>().is_ok();
     if starts_formula && !is_number { format!("'{cell}") } else { cell.to_owned() }
