@@ -70,6 +70,15 @@ fn simulator() {
         }
         event = &trace[cause as usize];
     }
+
+    let reseeded = run(LABS, &chapter.scenario(0).replace("seed     1", "seed     2"));
+    chapter.assert_says(&format!("a run of {} events", reseeded.event_count()));
+
+    let with_bug = chapter.scenario(1);
+    let without_bug: Vec<&str> = with_bug.lines().filter(|line| !line.starts_with("bug")).collect();
+    let session = run(LABS, &without_bug.join("\n"));
+    let succeeded_ms = seconds_of(&session, "ann", "wrote x") * 1e3;
+    chapter.assert_says(&format!("she succeeds at {succeeded_ms:.0} ms"));
 }
 
 #[test]
