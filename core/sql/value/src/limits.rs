@@ -123,6 +123,9 @@ pub const MAX_PARTITIONS: usize = 1_024;
 pub const MAX_PARTITION_KEY_COLUMNS: usize = 32;
 /// Constraints and indexes per table.
 pub const MAX_CONSTRAINTS: usize = 500;
+/// Tables, views, sequences and types together. Every DDL statement copies the catalog's lists of
+/// them, so the time to create a schema grows with the square of its size.
+pub const MAX_SCHEMA_OBJECTS: usize = 5_000;
 
 /// Open cursors in a session. Each holds the whole result of its query.
 pub const MAX_CURSORS: usize = 32;

@@ -2,7 +2,7 @@
 //! `jobs::online` then builds the index while the table stays in use.
 
 use super::Edit;
-use super::schema_edit::choose_name_for_keys;
+use super::schema_edit::{check_constraint_limit, choose_name_for_keys};
 use super::time_partitions::check_partitioned_index;
 use crate::gateway::dml::plan::column_positions;
 use crate::gateway::reply::command_complete;
@@ -166,6 +166,7 @@ impl SessionContext<'_> {
         {
             return Ok(edit);
         }
+        check_constraint_limit(&table, /* added */ 1)?;
         let mut index = self.bind_index(&table, create)?;
         let mut new_table = Table::clone(&table);
         if let Some(partition) = new_table.target_partition.take() {

@@ -25,7 +25,8 @@ use shardlab_sql_query::catalog::{Catalog, Table};
 use shardlab_sql_query::storage::Layout;
 use shardlab_sql_query::table_version::{TableId, TableVersion};
 use shardlab_sql_syntax::statement::Statement;
-use shardlab_sql_value::SqlResult;
+use shardlab_sql_value::limits::MAX_SCHEMA_OBJECTS;
+use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// A job's description lists at most this many objects.
 const MAX_DESCRIBED_OBJECTS: usize = 3;
@@ -99,7 +100,20 @@ pub(super) fn apply_statement(
     core::mem::swap(&mut cx.gateway.catalog, catalog);
     let edit = cx.edit_catalog(statement, inputs);
     core::mem::swap(&mut cx.gateway.catalog, catalog);
-    edit
+    let edit = edit?;
+    check_schema_size(catalog)?;
+    Ok(edit)
+}
+
+fn check_schema_size(catalog: &Catalog) -> SqlResult<()> {
+    let Catalog { tables, views, sequences, types, .. } = catalog;
+    if tables.len() + views.len() + sequences.len() + types.len() > MAX_SCHEMA_OBJECTS {
+        let message = format!(
+            "a database can have at most {MAX_SCHEMA_OBJECTS} tables, views, sequences and types"
+        );
+        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+    }
+    Ok(())
 }
 
 /// How a table's new version relates to the previous one.

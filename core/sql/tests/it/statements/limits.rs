@@ -3,6 +3,7 @@
 use super::{cluster, query_rows};
 use shardlab_sql::Cluster;
 use shardlab_sql_query::Settings;
+use shardlab_sql_value::limits::{MAX_CONSTRAINTS, MAX_SCHEMA_OBJECTS};
 use shardlab_sql_value::{Dialect, SqlState};
 
 /// Returns the rows or the error as text, from a two-shard cluster. Uses a 16 MB stack, because
@@ -146,4 +147,28 @@ fn a_numeric_literal_overflows_only_if_it_does_in_postgres() {
     for literal in ["1e131072", "1e-16384"] {
         assert_eq!(error_state(literal), Some(SqlState::NumericValueOutOfRange), "{literal}");
     }
+}
+
+#[test]
+fn create_index_counts_toward_the_limit_on_constraints() {
+    let mut cluster = cluster(1, Dialect::Postgres);
+    let checks = ", check (a > 0)".repeat(MAX_CONSTRAINTS - 1);
+    query_rows(&mut cluster, &format!("create table t (a int{checks})"));
+    assert!(cluster.run("create index on t (a)").is_ok());
+    let refused = cluster.run("create index on t (a)").err().map(|error| error.state);
+    assert_eq!(refused, Some(SqlState::ProgramLimitExceeded));
+}
+
+#[test]
+fn the_size_of_a_schema_is_limited() {
+    let mut cluster = cluster(1, Dialect::Postgres);
+    // Each serial column brings a sequence, so a few statements fill the catalog.
+    let columns: Vec<String> = (1..500).map(|number| format!("c{number} serial")).collect();
+    for number in 0..MAX_SCHEMA_OBJECTS / 500 {
+        let create = format!("create table t{number} ({})", columns.join(", "));
+        assert_eq!(cluster.run(&create).err(), None);
+    }
+    let refused = cluster.run("create view v as select 1").err().map(|error| error.state);
+    assert_eq!(refused, Some(SqlState::ProgramLimitExceeded));
+    assert_eq!(cluster.run("drop table t0; create view v as select 1").err(), None);
 }

@@ -141,6 +141,16 @@ pub(super) fn drop_constraint(
     Ok(())
 }
 
+/// Fails unless `table` has room for this many further constraints or indexes.
+pub(crate) fn check_constraint_limit(table: &Table, added: usize) -> SqlResult<()> {
+    let existing = table.indexes.len() + table.checks.len() + table.foreign_keys.len();
+    if existing + added > MAX_CONSTRAINTS {
+        let message = format!("tables can have at most {MAX_CONSTRAINTS} constraints and indexes");
+        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
+    }
+    Ok(())
+}
+
 impl SchemaEdit<'_, '_> {
     /// Adds the constraints of a CREATE TABLE, or of an ALTER TABLE ... ADD, which has the same
     /// syntax tree.
@@ -149,13 +159,9 @@ impl SchemaEdit<'_, '_> {
         table: &mut Table,
         create: &CreateTable,
     ) -> SqlResult<()> {
-        let existing = table.indexes.len() + table.checks.len() + table.foreign_keys.len();
         let added =
             create.unique_constraints.len() + create.checks.len() + create.foreign_keys.len();
-        if existing + added > MAX_CONSTRAINTS {
-            let message = format!("tables can have at most {MAX_CONSTRAINTS} constraints");
-            return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
-        }
+        check_constraint_limit(table, added)?;
         create
             .unique_constraints
             .iter()

@@ -23,7 +23,7 @@ mod drop_column;
 mod partitions;
 mod sequences;
 
-pub(crate) use constraints::{choose_name, choose_name_for_keys};
+pub(crate) use constraints::{check_constraint_limit, choose_name, choose_name_for_keys};
 
 use super::{Edit, EditInputs, TableRows};
 use crate::gateway::state::JobState;
