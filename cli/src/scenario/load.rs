@@ -26,15 +26,7 @@ pub fn open(scenario_path: &str, text: &str) -> Result<Session, ScenarioError> {
     }
     let mut files = Files::new();
     for name in missing {
-        if !stays_in_directory(Path::new(&name)) {
-            let file = scenario_path.into();
-            return Err(ScenarioError::KeyFileOutsideDirectory { file, key_file: name });
-        }
-        let folder = Path::new(scenario_path).parent().unwrap_or_else(|| Path::new(""));
-        let path = folder.join(&name);
-        let bytes = std::fs::read(&path)
-            .map_err(crate::fs::read_error(&path))
-            .map_err(|source| ScenarioError::KeyFile { file: scenario_path.into(), source })?;
+        let bytes = read_key_file(scenario_path, &name)?;
         files.insert(name, bytes.into());
     }
     let session = Session::open_with_files(LABS, text, Rc::new(files));
@@ -54,10 +46,30 @@ pub(super) fn ensure_plain_text(file: &str, text: &str) -> Result<(), ScenarioEr
         .map_err(|source| ScenarioError::NotPlainText { file: file.into(), source })
 }
 
-/// Whether `path` is relative and has no `..`. A symbolic link can still lead elsewhere, but a
-/// scenario cannot create one.
-fn stays_in_directory(path: &Path) -> bool {
-    path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+/// Reads the key file `name`, which must lie in or below the scenario's directory.
+fn read_key_file(scenario_path: &str, name: &str) -> Result<Vec<u8>, ScenarioError> {
+    let outside = || ScenarioError::KeyFileOutsideDirectory {
+        file: scenario_path.into(),
+        key_file: name.into(),
+    };
+    // Checking the name first keeps the error from revealing whether an outside file exists.
+    let is_descent = |part| matches!(part, Component::Normal(_) | Component::CurDir);
+    if !Path::new(name).components().all(is_descent) {
+        return Err(outside());
+    }
+    let folder = Path::new(scenario_path).parent().unwrap_or_else(|| Path::new(""));
+    let path = folder.join(name);
+    let unreadable = |error| ScenarioError::KeyFile {
+        file: scenario_path.into(),
+        source: crate::fs::read_error(&path)(error),
+    };
+    // An archive or a repository can contain a symbolic link that leads out of the directory.
+    let resolved_folder = folder.join(".").canonicalize().map_err(unreadable)?;
+    let resolved_path = path.canonicalize().map_err(unreadable)?;
+    if !resolved_path.starts_with(resolved_folder) {
+        return Err(outside());
+    }
+    std::fs::read(resolved_path).map_err(unreadable)
 }
 
 #[cfg(test)]

@@ -31,7 +31,14 @@ fn a_scenario_reads_no_file_outside_its_directory() {
     };
     let CliRun { code, printed } = run_with_keys_from("./data/keys");
     assert_eq!(code, Some(0), "{printed}");
-    for name in ["../secret", "data/../../secret", secret.to_str().unwrap()] {
+    let mut outside = vec!["../secret", "data/../../secret", secret.to_str().unwrap()];
+    #[cfg(unix)]
+    {
+        std::os::unix::fs::symlink("../secret", home.path().join("lab/linked")).unwrap();
+        std::os::unix::fs::symlink("..", home.path().join("lab/up")).unwrap();
+        outside.extend(["linked", "up/secret"]);
+    }
+    for name in outside {
         let CliRun { code, printed } = run_with_keys_from(name);
         assert!(code == Some(2) && printed.contains("outside the scenario's"), "{name}: {printed}");
     }
