@@ -18,8 +18,9 @@ pub(super) fn completes_a_lesson(ctx: &mut TestContext<'_>) -> Result<(), String
     window.find(".closeup [data-evidence]")?;
     // A phone has no tooltips, so a glossary term must show its definition when it is pressed.
     window.click(".story-beat .term")?;
+    // The definition is the term's label. Firefox does not resolve `attr()` in a computed style.
     window.wait_until(
-        "getComputedStyle(document.querySelector('.story-beat .term'), '::after').content.includes(':')",
+        "parseFloat(getComputedStyle(document.querySelector('.story-beat .term[aria-label*=\":\"]'), '::after').height) > 0",
     )?;
     window.key("ArrowRight")?;
     wait_for_beat(window, 2)?;
