@@ -4,6 +4,7 @@
 //! test then reports that it was skipped, as it does when an oracle is missing.
 
 use shardlab::labs::program;
+use shardlab::scenario::required_labs;
 
 /// Installs the engine. If there is none, reports the current test as skipped and returns false.
 #[must_use]
@@ -15,5 +16,5 @@ pub fn install_or_skip() -> bool {
 /// Like [`install_or_skip`], but a scenario without a `program` statement can always run.
 #[must_use]
 pub fn can_run(scenario: &str) -> bool {
-    !program::is_used_by(scenario) || install_or_skip()
+    !required_labs(shardlab::LABS, scenario).contains(&&program::LAB) || install_or_skip()
 }

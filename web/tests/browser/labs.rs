@@ -111,7 +111,7 @@ async fn every_registered_lab_has_a_case() {
     let sessions: Vec<_> =
         CASES.iter().map(|case| Session::open(LABS.simulation_registry, case.scenario())).collect();
     for (lab, view) in LABS.entries.iter().zip(LABS.views()) {
-        if !can_run_programs && shardlab::labs::program::is_used_by(lab.starter_declaration) {
+        if !can_run_programs && crate::program::has_programs(lab.starter_declaration) {
             continue;
         }
         assert!(

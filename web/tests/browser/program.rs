@@ -2,16 +2,21 @@
 
 use js_sys::{JSON, Uint8Array};
 use shardlab::labs::program;
+use shardlab::scenario::required_labs;
 use shardlab_web::console as api;
 use wasm_bindgen_test::{console_log, wasm_bindgen_test};
 
 /// Empty if QuickJS had not been built; see `build.rs`.
 const QUICKJS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/quickjs.wasm"));
 
+pub(crate) fn has_programs(scenario: &str) -> bool {
+    required_labs(shardlab::LABS, scenario).contains(&&program::LAB)
+}
+
 /// Loads whatever the scenario needs. If that is not possible, reports a skip and returns false.
 pub(crate) async fn can_run(scenario: &str) -> bool {
     shardlab_web::labs::load_labs().await.unwrap();
-    if !program::is_used_by(scenario) {
+    if !has_programs(scenario) {
         return true;
     }
     if QUICKJS.is_empty() {

@@ -62,20 +62,10 @@ pub use message::{Message, ProgramEvent};
 pub use protocol::{Ending, Json, sanitize};
 pub use spec::Spec;
 
-use shardlab_base::text::tokenize;
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, Registration};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
 pub static LAB: Registration = Registration::of::<Process>();
-
-/// Whether a scenario declares a cluster of this lab, and so needs a [`sandbox::Engine`].
-#[must_use]
-pub fn is_used_by(scenario: &str) -> bool {
-    let declares_program = |line: &shardlab_base::text::Line<'_>| {
-        line.tokens.first().is_some_and(|first| first.raw == keywords::PROGRAM)
-    };
-    scenario.contains(keywords::PROGRAM) && tokenize(scenario).iter().any(declares_program)
-}
 
 impl Lab for Process {
     type Spec = Spec;

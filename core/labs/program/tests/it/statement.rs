@@ -1,6 +1,7 @@
 //! Parsing and formatting the `program` statement.
 
 use crate::{LABS, client, cluster};
+use shardlab_runtime::scenario::required_labs;
 use shardlab_runtime::session::Session;
 
 #[test]
@@ -31,6 +32,6 @@ fn formatting_preserves_the_programs() {
     let session = shardlab_testkit::open(LABS, &scenario);
     let formatted = shardlab_testkit::open(LABS, &session.canonical_text());
     assert_eq!(formatted.scenario().clusters, session.scenario().clusters);
-    assert!(shardlab_lab_program::is_used_by(&scenario));
-    assert!(!shardlab_lab_program::is_used_by("title program\n# program\nraft 3 nodes"));
+    assert_eq!(required_labs(LABS, &scenario), [&shardlab_lab_program::LAB]);
+    assert!(required_labs(LABS, "title program\n# program").is_empty());
 }
