@@ -267,14 +267,19 @@ fn reorder_timed_statements(text: &str) -> String {
         let mut words = block.split_whitespace();
         (words.next() == Some("at")).then(|| words.next().map(str::to_owned)).flatten()
     };
-    let positions: Vec<usize> =
-        (0..blocks.len()).filter(|index| timestamp(&blocks[*index]).is_some()).collect();
-    let mut timed: Vec<String> = positions.iter().map(|index| blocks[*index].clone()).collect();
-    // Descending text order is just an arbitrary permutation. The sort is stable, so statements
-    // with the same timestamp keep their order.
-    timed.sort_by_key(|block| Reverse(timestamp(block)));
-    for (position, block) in positions.into_iter().zip(timed) {
-        blocks[position] = block;
+    // Statements that are due together run in the order of their lines. An `every` may be due at
+    // any time, so no statement can safely move past it.
+    for section in blocks.split_mut(|block| block.starts_with("every")) {
+        let positions: Vec<usize> =
+            (0..section.len()).filter(|index| timestamp(&section[*index]).is_some()).collect();
+        let mut timed: Vec<String> =
+            positions.iter().map(|index| section[*index].clone()).collect();
+        // Descending text order is just an arbitrary permutation. The sort is stable, so
+        // statements with the same timestamp keep their order.
+        timed.sort_by_key(|block| Reverse(timestamp(block)));
+        for (position, block) in positions.into_iter().zip(timed) {
+            section[position] = block;
+        }
     }
     blocks.join("\n") + "\n"
 }

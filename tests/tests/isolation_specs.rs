@@ -29,11 +29,14 @@ struct Replayed {
     count: usize,
 }
 
+fn load(name: &str) -> Option<LoadedSpec> {
+    let folder = corpora::find_or_skip("pg-isolation/specs")?;
+    Some(load_spec(&folder.join(format!("{name}.spec")), name).expect(name))
+}
+
 /// Runs every `step`th permutation on three shards, and also returns their number.
 fn replay(name: &str, replicated: bool, step: usize) -> Option<Replayed> {
-    let folder = corpora::find_or_skip("pg-isolation/specs")?;
-    let LoadedSpec { spec, permutations } =
-        load_spec(&folder.join(format!("{name}.spec")), name).expect(name);
+    let LoadedSpec { spec, permutations } = load(name)?;
     // The first permutation is usually serial.
     let first = permutations.len() / 2 % step;
     let sample: Vec<_> = permutations.into_iter().skip(first).step_by(step).collect();
@@ -65,11 +68,25 @@ fn specs_match_on_the_replicated_cluster() {
 #[test]
 #[ignore = "full tier: loads a million rows"]
 fn multiple_row_versions_is_serializable() {
+    let Some(LoadedSpec { mut spec, permutations }) = load("multiple-row-versions") else { return };
     for replicated in [false, true] {
-        let Some(Replayed { results, count }) = replay("multiple-row-versions", replicated, 1)
-        else {
-            return;
-        };
-        assert_eq!(results.matched + results.different_abort, count, "{results:?}");
+        if replicated {
+            spec.setup = setup_in_batches();
+        }
+        let results = run_spec(&spec, &permutations, Backend { shards: 3, replicated });
+        assert_eq!(results.matched + results.different_abort, permutations.len(), "{results:?}");
     }
+}
+
+/// Creates the same table as the setup of `multiple-row-versions`. That inserts a million rows with
+/// one statement, which exceeds the memory budget of a simulated cluster.
+fn setup_in_batches() -> Vec<String> {
+    const BATCH_ROWS: usize = 250_000;
+    let mut setup = vec!["create table t (id int not null, txt text)".to_owned()];
+    for first in (1..=1_000_000).step_by(BATCH_ROWS) {
+        let last = first + BATCH_ROWS - 1;
+        setup.push(format!("insert into t (id) select generate_series({first}, {last})"));
+    }
+    setup.push("alter table t add primary key (id)".to_owned());
+    setup
 }

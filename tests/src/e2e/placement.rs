@@ -70,7 +70,7 @@ pub(super) fn cards_show_a_join_and_take_a_weight(ctx: &mut TestContext<'_>) -> 
     card_says("n5", "joined")?;
     card_says("n1", "to n5")?;
     window.click("[data-role='fault-weight']")?;
-    window.click(".placement-cards [data-node='n2']")?;
+    window.click_center(".placement-cards [data-node='n2'] .picture-box")?;
     card_says("n2", "weight 2")
 }
 

@@ -52,6 +52,13 @@ const OPEN_ENCLOSING_MENU: &str =
     "const list = document.querySelector(arguments[0])?.closest('.menu-list');
     if (list && !list.checkVisibility()) list.parentElement.querySelector('button').click();";
 
+/// Scrolls an element into view and returns its centre in the viewport, or null if it is missing.
+const CENTER: &str = "const element = document.querySelector(arguments[0]);
+    if (!element) return null;
+    element.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+    const { x, y, width, height } = element.getBoundingClientRect();
+    return { x: Math.round(x + width / 2), y: Math.round(y + height / 2) };";
+
 const SCROLL_TO_CENTER: &str =
     "document.querySelector(arguments[0])?.scrollIntoView({ block: 'center' })";
 
@@ -257,10 +264,12 @@ impl Window {
     /// Clicks at the centre of the first match, even if it is obscured. Use this for overlapping
     /// SVG shapes, where WebDriver rejects an element click.
     pub fn click_center(&self, selector: &str) -> Result<(), String> {
-        let Element(id) = self.find(selector)?;
-        let origin = json!({ ELEMENT_ID_KEY: id });
+        // WebKit's driver refuses an element as the origin if that element ignores the pointer.
+        let center = self.wait(selector, || {
+            Ok(Some(self.run_once(CENTER, &[selector.into()])?).filter(|center| !center.is_null()))
+        })?;
         let steps = json!([
-            { "type": "pointerMove", "duration": 0, "origin": origin, "x": 0, "y": 0 },
+            { "type": "pointerMove", "duration": 0, "x": center["x"], "y": center["y"] },
             { "type": "pointerDown", "button": 0 },
             { "type": "pointerUp", "button": 0 },
         ]);
