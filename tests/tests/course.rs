@@ -137,11 +137,20 @@ fn interview_questions_have_rubrics_and_follow_ups() {
 
 #[test]
 #[ignore = "grades up to 300 answers to each task"]
-fn guessing_rarely_passes_a_task() {
+fn guessing_rarely_passes_a_task_and_the_published_shares_are_current() {
+    let published = include_str!("../../docs/course/passing-shares.md");
     let problems = scale::par_map(&sections(), |LinkedSection { path, section }| {
-        let task = section.task().filter(|task| task.share_reason.is_none())?;
+        let task = section.task()?;
         let share = passing_share(LABS, task, DEFAULT_SAMPLE_SIZE)?;
-        share.needs_reason().then(|| path.clone())
+        if share.needs_reason() && task.share_reason.is_none() {
+            return Some(format!("{path}: {share}, but the task gives no reason"));
+        }
+        let (document, _) = path.rsplit_once('/')?;
+        let link = format!("| [{}](../../static/course/{document}.md) |", section.title);
+        let row = published.lines().find(|row| row.starts_with(&link)).unwrap_or_default();
+        let is_current = row.contains(&format!("| {} of ", share.passing.len()))
+            && row.contains(&format!("| {:.1} % |", share.percent()));
+        (!is_current).then(|| format!("{path}: {share}, but the table says {row:?}"))
     });
     assert_eq!(Vec::from_iter(problems.into_iter().flatten()), Vec::<String>::new());
 }
