@@ -99,9 +99,9 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
             </table>
         </div>
         <Show when=has_pages>
-            <div class="sql-toolbar">
-                <span class="muted" data-role="sql-row-range">{range_label}</span>
+            <div class="sql-toolbar sql-pager">
                 <div class="button-row">{PAGE_STEPS.map(page_button)}</div>
+                <span class="muted" data-role="sql-row-range">{range_label}</span>
             </div>
         </Show>
     }
