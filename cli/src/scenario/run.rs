@@ -195,9 +195,9 @@ fn simulate_with_trace(
 
 fn print(report: &RunReport, args: &RunArgs) {
     if args.json {
-        println!("{}", printable_json(&report.json().to_string()))
+        println!("{}", printable_json(&report.json().to_string()));
     } else {
-        print!("{}", report.render(args.all))
+        print!("{}", report.render(args.all));
     }
 }
 
