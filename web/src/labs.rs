@@ -3,7 +3,7 @@
 //! A lab is the simulation and the views of one kind of system. The first download has only each
 //! lab's keywords, from which the page tells which labs a scenario needs. Do not name
 //! `shardlab::LABS` in this crate: that registry refers to all simulations, and would pull them
-//! into the same file (see [`crate::parts`]).
+//! into the same file (see `parts.rs`).
 
 use leptos::prelude::{AnyView, ReadSignal};
 use shardlab::lab::{Registration, Registry};

@@ -1,7 +1,7 @@
 //! A JavaScript program as a value that can be stepped and cloned.
 //!
 //! The simulator rewinds by cloning its nodes, but a program runs in a WebAssembly instance, which
-//! cannot be cloned. A [`Sandbox`] therefore has two states. While it is *running*, it owns an
+//! cannot be cloned. A `Sandbox` therefore has two states. While it is *running*, it owns an
 //! instance. Cloning it saves an image of that instance's memory, and leaves both copies
 //! *suspended*. A suspended sandbox gets an instance again at its next step.
 //!
