@@ -183,13 +183,14 @@ impl<'t> Line<'t> {
         line_end
     }
 
+    /// Joins the comments of a statement's physical lines with spaces. An empty one adds no space,
+    /// because formatting the result a second time would remove that space again.
     fn append_comment(&mut self, text: &str) {
-        if let Some(comment) = &mut self.comment {
+        let comment = self.comment.get_or_insert_default();
+        if !comment.is_empty() && !text.is_empty() {
             comment.push(' ');
-            comment.push_str(text);
-        } else {
-            self.comment = Some(String::from(text));
         }
+        comment.push_str(text);
     }
 }
 
