@@ -56,7 +56,8 @@ pub fn scenario(input: &[u8]) {
         }
     }
     let printed = language::print(&scenario);
-    if diagnostics.is_empty() {
+    // Printing adds spaces, which can take a very long scenario over the limit.
+    if diagnostics.is_empty() && printed.len() <= MAX_SOURCE_BYTES {
         let reparsed = language::parse(LABS, &printed);
         assert_eq!(reparsed.diagnostics, [], "in the printed scenario\n{printed}");
         assert_eq!(language::print(&reparsed.scenario), printed, "printing is not stable");

@@ -9,7 +9,7 @@ use std::ops::Range;
 use shardlab_base::Duration;
 use shardlab_base::text::parse_quantity;
 use shardlab_base::text::quantity::is_unit;
-use shardlab_base::text::token::{Token, TokenKind, tokenize};
+use shardlab_base::text::token::{Token, tokenize};
 
 /// One replacement in the scenario text: a byte range and its new text. An empty range inserts, and
 /// an empty text deletes.
@@ -201,13 +201,11 @@ pub(crate) fn single_line(input: &str) -> Result<String, String> {
         return Err("the lines are joined, so write a `--` comment as `/* … */`".to_owned());
     }
     let joined = input.replace('\n', " ");
-    let is_open =
-        |token: &Token<'_>| token.kind == TokenKind::Quoted && !token.raw[1..].ends_with('"');
     for line in tokenize(&joined) {
         if line.comment.is_some() {
             return Err("a value cannot contain a `#` comment".to_owned());
         }
-        if line.tokens.iter().any(is_open) {
+        if line.tokens.iter().any(Token::is_unclosed) {
             return Err("a closing quotation mark is missing".to_owned());
         }
     }
@@ -221,7 +219,7 @@ pub(crate) fn span(tokens: &[Token<'_>]) -> Range<usize> {
 
 /// The text of the tokens, separated by single spaces.
 pub(crate) fn join(tokens: &[Token<'_>]) -> String {
-    tokens.iter().map(|token| token.raw).collect::<Vec<_>>().join(" ")
+    tokens.iter().map(Token::closed).collect::<Vec<_>>().join(" ")
 }
 
 pub(crate) fn insertion(offset: usize, text: String) -> Splice {

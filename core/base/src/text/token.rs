@@ -9,6 +9,7 @@
 //! with [`BLOCK_QUOTE`] at the end of a line, and closes at the next line that begins with the same
 //! quotes. The statement continues after them.
 
+use alloc::borrow::Cow;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::{Serialize, Serializer};
@@ -75,6 +76,28 @@ impl<'t> Token<'t> {
         }
     }
 
+    /// The source offset of the text that [`unquoted`](Self::unquoted) returns.
+    #[must_use]
+    pub fn unquoted_start(&self) -> u32 {
+        match self.block() {
+            Some(lines) => self.end() - (lines.len() + BLOCK_QUOTE.len()) as u32,
+            None => self.start + u32::from(self.kind == TokenKind::Quoted),
+        }
+    }
+
+    /// Whether this is a string that lacks its closing quote, and so ends with its line.
+    #[must_use]
+    pub fn is_unclosed(&self) -> bool {
+        self.kind == TokenKind::Quoted && !self.raw[1..].ends_with('"')
+    }
+
+    /// The source text, with the closing quote added to an unclosed string. Use this to build new
+    /// text from tokens, because an unclosed string would swallow whatever is written after it.
+    #[must_use]
+    pub fn closed(&self) -> Cow<'t, str> {
+        if self.is_unclosed() { alloc::format!("{}\"", self.raw).into() } else { self.raw.into() }
+    }
+
     /// The lines of a block, each with its line break; `None` for any other token.
     #[must_use]
     pub fn block(&self) -> Option<&'t str> {
@@ -138,7 +161,9 @@ impl<'t> Line<'t> {
         let mut line_end = source.line_end(offset);
         while let Some(next) = source.text[offset..line_end].chars().next() {
             let rest = &source.text[offset..line_end];
-            let is_byte_order_mark = next == '\u{feff}' && offset == 0;
+            // The formatter would move a mark that precedes the first token to the start of the text.
+            let is_byte_order_mark =
+                next == '\u{feff}' && self.number == 1 && self.tokens.is_empty();
             if next.is_whitespace() || is_byte_order_mark {
                 offset += next.len_utf8();
                 continue;
@@ -324,6 +349,16 @@ mod tests {
         let lines = tokenize("program \"\"\"\nend 2s");
         assert!(lines.len() == 2 && lines[0].tokens.iter().all(|token| token.block().is_none()));
         assert_eq!((block("a\n\"\"\"\nend 1s"), block("\"\"\"")), (None, None));
+    }
+
+    #[test]
+    fn unquoted_text_is_found_in_the_source() {
+        let text = "run word \"closed\" \"\"\"  \néé\n\"\"\" \"unclosed";
+        let tokens = &tokenize(text)[0].tokens;
+        assert_eq!(tokens.len(), 5);
+        for token in tokens {
+            assert!(text[token.unquoted_start() as usize..].starts_with(token.unquoted()));
+        }
     }
 
     #[test]

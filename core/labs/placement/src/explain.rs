@@ -31,7 +31,7 @@ impl Explain {
     pub(crate) fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
         let mut text = String::new();
         while let Some(token) = reader.next_token() {
-            text.push_str(token.raw);
+            text.push_str(&token.closed());
             text.push(' ');
         }
         match parse_conditions(&text) {

@@ -84,11 +84,7 @@ pub(super) fn join_tokens(tokens: &[Token<'_>]) -> String {
         if !text.is_empty() && !omit_space {
             text.push(' ');
         }
-        text.push_str(token.raw);
-        // Close an unterminated string.
-        if token.kind == TokenKind::Quoted && (token.raw.len() < 2 || !token.raw.ends_with('"')) {
-            text.push('"');
-        }
+        text.push_str(&token.closed());
     }
     text
 }

@@ -22,7 +22,7 @@ use crate::{
 use alloc::{boxed::Box, format, rc::Rc, string::String, vec::Vec};
 use shardlab_base::Time;
 use shardlab_base::number::Number;
-use shardlab_base::text::token::{Token, tokenize};
+use shardlab_base::text::token::tokenize;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_runtime::lab::EventMeta;
 
@@ -86,7 +86,9 @@ impl Revision {
                 while reader.peek().is_some_and(|token| token.raw != ",") {
                     reader.next_token();
                 }
-                revision.new_options.push(text_of(&reader.line().tokens[start..reader.position()]));
+                revision
+                    .new_options
+                    .push(join_tokens(&reader.line().tokens[start..reader.position()]));
             }
         }
         if revision.named.is_empty() {
@@ -155,16 +157,12 @@ impl Revision {
         let mut items = Vec::from([self.label()]);
         for option in lines[0].tokens.split(|token| token.raw == ",").skip(1) {
             if option.first().is_some_and(|first| self.named.iter().all(|word| word != first.raw)) {
-                items.push(text_of(option));
+                items.push(join_tokens(option));
             }
         }
         items.extend_from_slice(&self.new_options);
         items.join(", ")
     }
-}
-
-fn text_of(tokens: &[Token<'_>]) -> String {
-    join_tokens(&tokens.iter().map(|token| token.raw).collect::<Vec<_>>())
 }
 
 /// The deployments that are neither retired nor tombstones.

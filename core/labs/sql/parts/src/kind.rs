@@ -9,8 +9,8 @@ use crate::bugs::PartBug;
 use crate::{KINDS, PartSpec};
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
+use shardlab_base::text::token::Token;
 use shardlab_base::text::{CommandDoc, InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_runtime::lab::BugDoc;
 
@@ -133,9 +133,8 @@ impl Deployment {
             return Ok(None);
         };
         // The text is rebuilt from the tokens, so that spacing does not affect equality.
-        let mut words = Vec::from([keyword]);
-        words.extend(reader.line().tokens[reader.position()..].iter().map(|token| token.raw));
-        let text = join_tokens(&words);
+        let arguments = join_tokens(&reader.line().tokens[reader.position()..]);
+        let text = alloc::format!("{keyword} {arguments}");
         let expected = alloc::format!("a name, as in `{}`", KINDS[layer].example);
         let name: Rc<str> = reader.word(&expected)?.into();
         let spec = (KINDS[layer].parse)(Rc::clone(&name), reader)?;
@@ -193,14 +192,14 @@ impl Deployment {
     }
 }
 
-/// Joins tokens with spaces, except before a comma. Quoted tokens stay as they are.
-pub(crate) fn join_tokens(tokens: &[&str]) -> String {
+/// Joins tokens with spaces, except before a comma. The result can be extended and parsed again.
+pub(crate) fn join_tokens(tokens: &[Token<'_>]) -> String {
     let mut text = String::new();
-    for &token in tokens {
-        if !text.is_empty() && token != "," {
+    for token in tokens {
+        if !text.is_empty() && token.raw != "," {
             text.push(' ');
         }
-        text.push_str(token);
+        text.push_str(&token.closed());
     }
     text
 }
@@ -222,10 +221,11 @@ impl Hash for Deployment {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use shardlab_base::text::token::tokenize;
 
     #[test]
-    fn quoted_text_keeps_a_space_before_a_comma() {
-        let tokens = ["users", "all", ",", "matching", "'a ,b'"];
-        assert_eq!(join_tokens(&tokens), "users all, matching 'a ,b'");
+    fn quoted_text_keeps_a_space_before_a_comma_and_is_closed() {
+        let lines = tokenize("users all , matching \"a ,b");
+        assert_eq!(join_tokens(&lines[0].tokens), "users all, matching \"a ,b\"");
     }
 }

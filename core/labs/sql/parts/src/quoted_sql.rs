@@ -37,8 +37,8 @@ pub fn parse_quoted_sql(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<str>> {
         if !text.is_empty() {
             text.push('\n');
         }
-        let after_quote = token.start + 1;
-        literals.push(LiteralStart { in_sql: text.len() as u32, in_scenario: after_quote });
+        let in_scenario = token.unquoted_start();
+        literals.push(LiteralStart { in_sql: text.len() as u32, in_scenario });
         text += token.unquoted();
     }
     if literals.is_empty() {
