@@ -6,6 +6,7 @@
 //! table. A checker that had stopped following a table would pass the first run, but not the second.
 
 use shardlab_base::Rng;
+use shardlab_lab_sql::keywords::CONSISTENT_INDEXES;
 use shardlab_runtime::session::{Outcome, Session};
 use shardlab_sql::Cluster;
 use shardlab_testkit::{SeedReport, run_headless, scale, sweep, violations};
@@ -181,9 +182,14 @@ fn check(seed: u64) -> SeedReport<{ SCHEMA_CHANGES.len() }> {
     }
     let broken = script.run("bug silent-partial-results\nat 3s wipe n1 n2 n3", &tables);
     for verdict in broken.verdicts() {
-        if !verdict.measured.starts_with(&format!("{} ", tables.len()))
-            || verdict.holds != Some(false)
-        {
+        // The lab also checks the indexes by itself. Losing a whole table damages none of them.
+        let is_as_expected = if verdict.text.contains(CONSISTENT_INDEXES) {
+            verdict.holds == Some(true)
+        } else {
+            verdict.holds == Some(false)
+                && verdict.measured.starts_with(&format!("{} ", tables.len()))
+        };
+        if !is_as_expected {
             problems.push(format!("the loss of {tables:?} gave: {}", verdict.reason));
         }
     }

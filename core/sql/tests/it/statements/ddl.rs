@@ -308,3 +308,32 @@ fn an_attached_table_needs_every_check_of_its_parent() {
     let error = cluster.run("alter table p attach partition c default").unwrap_err();
     assert_eq!(error.state, SqlState::DatatypeMismatch);
 }
+
+/// An empty table is attached without a rewrite, so the shards keep the indexes that they have.
+#[test]
+fn the_index_of_an_empty_attached_table_is_not_confused_with_one_of_its_parent() {
+    let mut cluster = cluster(
+        "create table p (k int, a int, b int) partition by list (k);
+        create table c (k int, a int, b int); create index on c (a);
+        alter table p attach partition c for values in (1);
+        create index on p (b);
+        insert into p select 1, i, -i from generate_series(1, 1000) i;
+        alter table p add column d int",
+    );
+    for sql in ["select a from c where a = 7", "select a from p where b = -7"] {
+        assert_eq!(try_query_rows(&mut cluster, sql).unwrap(), ["7"], "{sql}");
+    }
+}
+
+#[test]
+fn an_attached_index_that_repeats_one_of_the_parent_is_merged_with_it() {
+    let mut cluster = cluster(
+        "create table p (k int, a int, b int) partition by list (k);
+        create index on p (a); create index on p (b);
+        create table c (k int, a int, b int); create index on c (b); create index on c (k);
+        alter table p attach partition c for values in (1)",
+    );
+    let indexes = &cluster.gateway().catalog().tables["p"].indexes;
+    let names = Vec::from_iter(indexes.iter().map(|index| index.name.as_str()));
+    assert_eq!(names, ["p_a_idx", "p_b_idx", "c_k_idx"]);
+}

@@ -216,6 +216,7 @@ impl SchemaEdit<'_, '_> {
             let name =
                 choose_name(&self.cx.gateway.catalog, table, &index.columns, index.name_suffix());
             table.indexes.push(Index {
+                id: 0,
                 name,
                 scope: IndexScope::Local,
                 backing_table: None,

@@ -51,12 +51,23 @@ fn invalid(message: &str) -> SqlError {
 
 /// A local copy of an index of `table`, without the condition that confines it to a partition. That
 /// condition includes the bounds of all ancestors, so it is wrong in another tree.
+///
+/// The copy has no ID yet. An ID is unique only within one table, and a shard would confuse the
+/// copy with any index of its new table that has the same ID.
 fn portable_index(table: &Table, index: &Index) -> Index {
-    let mut copy = Index { scope: IndexScope::Local, backing_table: None, ..index.clone() };
+    let mut copy = Index { id: 0, scope: IndexScope::Local, backing_table: None, ..index.clone() };
     if table.partitions.owns_index(&index.name) {
         copy.predicate = copy.predicate.and_then(IndexPredicate::unrestrict);
     }
     copy
+}
+
+/// Whether `existing` is public and has the same definition as `index`. Their names, IDs and
+/// publication timestamps may differ.
+fn repeats_index(index: &Index, existing: &Index) -> bool {
+    let Index { id, state, .. } = *existing;
+    state.is_public()
+        && *existing == Index { id, state, name: existing.name.clone(), ..index.clone() }
 }
 
 impl SchemaEdit<'_, '_> {
@@ -287,9 +298,7 @@ impl SchemaEdit<'_, '_> {
             let owner = child.partitions.index_owner(&index.name).unwrap_or(&child.name);
             let mut index = portable_index(&child, index);
             // As in PostgreSQL, an index that repeats one of the root becomes a part of that one.
-            let is_same =
-                |other: &Index| *other == Index { name: other.name.clone(), ..index.clone() };
-            if !root.indexes.iter().any(is_same) {
+            if !root.indexes.iter().any(|existing| repeats_index(&index, existing)) {
                 self.cx.gateway.restrict_to_partition(&mut root, owner, &mut index)?;
                 root.indexes.push(index);
             }
