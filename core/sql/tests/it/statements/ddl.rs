@@ -327,7 +327,7 @@ fn the_index_of_an_empty_attached_table_is_not_confused_with_one_of_its_parent()
 
 #[test]
 fn an_attached_index_that_repeats_one_of_the_parent_is_merged_with_it() {
-    let mut cluster = cluster(
+    let cluster = cluster(
         "create table p (k int, a int, b int) partition by list (k);
         create index on p (a); create index on p (b);
         create table c (k int, a int, b int); create index on c (b); create index on c (k);
