@@ -297,14 +297,14 @@ fn time_lookups(contestants: &[Contestant]) -> BTreeMap<&'static str, f64> {
     contestants.iter().zip(times).map(|((name, _), samples)| (*name, median(samples))).collect()
 }
 
-/// Alternates both closures, and compares their median times.
+/// Alternates two closures that each time one round in milliseconds, and compares their medians.
 fn compare_times(
     name: String,
-    mut ours: impl FnMut(),
+    mut ours: impl FnMut() -> f64,
     baseline_name: &str,
-    mut baseline: impl FnMut(),
+    mut baseline: impl FnMut() -> f64,
 ) -> Measurement {
-    let round = |_| (time_ms(&mut ours).elapsed_ms, time_ms(&mut baseline).elapsed_ms);
+    let round = |_| (ours(), baseline());
     let (our_ms, baseline_ms): (Vec<f64>, Vec<f64>) = (0..2 * ROUNDS + 1).map(round).unzip();
     Measurement::new(name, median(our_ms) * 1e3, "µs")
         .against(&Peer::baseline(baseline_name), median(baseline_ms) * 1e3)
@@ -377,19 +377,22 @@ fn bench_joins() {
         let sorted = ReferenceRing::new(nodes);
         let ring = with_nodes(Ring::new(VNODES), nodes);
         let new_node = NodeSpec { node: NodeId(nodes), name: "newcomer", weight: NODE_WEIGHT };
-        // Cloning is excluded from the timing, as is freeing (hence `forget`). Computing the points
-        // is included, and so is updating the bucket index with which our ring speeds up lookups.
-        let mut copies: Vec<Ring> = (0..2 * ROUNDS + 1).map(|_| ring.clone()).collect();
+        // Cloning and freeing are excluded from the timing. Computing the points is included, and
+        // so is updating the bucket index with which our ring speeds up lookups.
+        //
+        // Every round frees its result, so that the next one reuses the memory. Otherwise the time
+        // is dominated by page faults, which can take ten milliseconds in a virtual machine.
         let join = compare_times(
             format!("One node joins a ring of {nodes}"),
             || {
-                if let Some(mut ring) = copies.pop() {
-                    ring.join(black_box(&new_node));
-                    std::mem::forget(black_box(ring));
-                }
+                let mut copy = ring.clone();
+                time_ms(|| black_box(&mut copy).join(black_box(&new_node))).elapsed_ms
             },
             "Sorted merge",
-            || std::mem::forget(black_box(sorted.merged(&ReferenceRing::points(black_box(nodes))))),
+            || {
+                let merge = || black_box(sorted.merged(&ReferenceRing::points(black_box(nodes))));
+                time_ms(merge).elapsed_ms
+            },
         );
         // Small rings have no target, because hashing the new points dominates there.
         let join = if nodes < 1_000 { join } else { join.ratio_at_most(1.5) };
@@ -411,9 +414,9 @@ fn bench_maglev_tables() {
         let weights = vec![NODE_WEIGHT; nodes as usize];
         let population = compare_times(
             format!("Maglev table of {size} slots for {nodes} nodes"),
-            || drop(black_box(populate(size, black_box(&permutations), &weights))),
+            || time_ms(|| black_box(populate(size, black_box(&permutations), &weights))).elapsed_ms,
             "The paper's algorithm",
-            || drop(black_box(plain_maglev(size, black_box(&permutations)))),
+            || time_ms(|| black_box(plain_maglev(size, black_box(&permutations)))).elapsed_ms,
         );
         population.ratio_at_most(1.2).report();
     }
