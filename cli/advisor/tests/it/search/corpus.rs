@@ -4,7 +4,8 @@ use super::{advise, best, outline};
 use shardlab_advisor::input::{InMemoryFile, read_all};
 use shardlab_advisor::model::{Design, Input};
 use shardlab_test_scale::corpora;
-use std::{fs, path::Path};
+use std::fs;
+use std::path::{Path, PathBuf};
 
 pub(super) const CASES: [&str; 9] = [
     "citus-ads",
@@ -32,6 +33,13 @@ struct Score {
     advisor: usize,
     baseline: usize,
     known: usize,
+}
+
+/// The directory of a case. If it has no `schema.sql`, as several have not in a downloaded corpus,
+/// this reports the current test as skipped.
+pub(super) fn directory_or_skip(case: &str) -> Option<PathBuf> {
+    let schema = corpora::find_or_skip(&format!("schemas/{case}/schema.sql"))?;
+    schema.parent().map(Path::to_owned)
 }
 
 pub(super) fn read(case: &Path, names: &[&str]) -> Input {

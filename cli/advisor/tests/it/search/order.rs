@@ -218,11 +218,12 @@ fn permuted_rows_give_the_same_statistics() {
 #[test]
 #[ignore = "full tier: reads the corpus"]
 fn permuted_real_schemas_give_the_same_report() {
-    let Some(directory) = corpora::find_or_skip("schemas") else { return };
+    // The recorded workloads have no public source, so a download lacks them.
+    let has_workloads = corpora::find_or_skip("schemas/tpcc/log.csv.gz").is_some();
     for case in corpus::CASES.into_iter().chain(["pagila", "sakila", "synapse"]) {
-        let directory = directory.join(case);
-        if directory.join("schema.sql").exists() {
-            assert_independent_of_order(&corpus::read(&directory, &["schema.sql"]), 2, case);
+        let Some(directory) = corpus::directory_or_skip(case) else { continue };
+        assert_independent_of_order(&corpus::read(&directory, &["schema.sql"]), 2, case);
+        if has_workloads {
             assert_independent_of_order(&corpus::read(&directory, &corpus::ALL_FILES), 2, case);
         }
     }

@@ -6,7 +6,6 @@ use super::tenant_share::freight;
 use super::{applications::SAAS, assert_advice, best, corpus, input, outline};
 use shardlab_advisor::Advisor;
 use shardlab_advisor::model::{Input, Options, Pin, Placement, Target};
-use shardlab_test_scale::corpora;
 use std::path::Path;
 
 fn key(table: &str, columns: &str) -> Pin {
@@ -147,10 +146,9 @@ fn pinning_a_table_to_its_placement_changes_nothing() {
 #[test]
 #[ignore = "full tier: reads the corpus"]
 fn pinning_a_real_table_to_its_placement_changes_nothing() {
-    let Some(schemas) = corpora::find_or_skip("schemas") else { return };
     let mut changes = Vec::new();
-    for case in corpus::CASES {
-        let input = corpus::read(&schemas.join(case), &["schema.sql"]);
+    for directory in corpus::CASES.into_iter().filter_map(corpus::directory_or_skip) {
+        let input = corpus::read(&directory, &["schema.sql"]);
         changes.extend(pins_that_change_the_design(&input, Target::Postgres));
     }
     assert!(changes.is_empty(), "{changes:#?}");
