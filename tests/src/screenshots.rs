@@ -78,7 +78,7 @@ pub fn run(options: &ScreenshotOptions) -> Result<(), String> {
                         .map_err(|error| format!("{name}: {step}: {error}"))?;
                 }
                 shot("")?;
-                for line in window.console() {
+                for line in window.console().unwrap_or_default() {
                     println!("  console {line}");
                 }
             }

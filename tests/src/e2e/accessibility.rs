@@ -124,12 +124,8 @@ const TOUCH_TARGET_PAGES: [(&str, u64); 11] = [
 
 pub(super) fn touch_targets_are_large_enough(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.reset()?;
-    // Layout is similar across browsers, so only Chromium checks all pages; the others check one.
-    let is_chromium = ctx.window.engine == Engine::Chromium;
     let mut undersized = Vec::new();
-    for (name, millis) in
-        TOUCH_TARGET_PAGES.into_iter().filter(|(name, _)| is_chromium || *name == "shards-join")
-    {
+    for (name, millis) in TOUCH_TARGET_PAGES {
         let args = [ctx.address.clone().into(), name.into(), (millis * 1_000).into()];
         // `touch.js` opens the page in an iframe and returns the controls that are too small.
         let found = ctx.window.run_async(include_str!("touch.js"), &args)?;
@@ -144,7 +140,7 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
     let window = &lab.ctx.window;
     if window.engine != Engine::Chromium {
-        lab.ctx.notes.push("skipped: only Chromium emulates forced colours".to_owned());
+        lab.ctx.skip("only Chromium emulates forced colours");
         return Ok(());
     }
     // Seek to the middle of the timeline, where the log has committed entries.
@@ -247,8 +243,8 @@ pub(super) fn start_page_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(
     audit(ctx)?;
     // Negative control: axe-core must flag an image without alt text.
     ctx.window.run("document.querySelector('main').append(new Image())", &[])?;
-    // `audit` leaves a note and succeeds if axe-core cannot be installed.
-    let was_audit_skipped = !ctx.notes.is_empty();
+    // `audit` records a skip and succeeds if axe-core cannot be installed.
+    let was_audit_skipped = !ctx.skip_reasons.is_empty();
     let detected = was_audit_skipped || audit(ctx).is_err();
     ensure(detected, "axe-core did not flag an image without alt text")
 }
@@ -307,15 +303,21 @@ pub(super) fn playgrounds_pass_axe_audit(ctx: &mut TestContext<'_>) -> Result<()
     ctx.window.find(".preset .card-stage svg")?;
     let mut found = Vec::new();
     found.extend(audit_both_themes(ctx).err().map(|error| format!("chooser: {error}")));
+    let mut has_audited_a_crash = false;
     for preset in SYSTEMS {
-        let result = open_after_fault(ctx, preset).and_then(|()| audit_both_themes(ctx));
+        let result = open_after_fault(ctx, preset).and_then(|has_crashed| {
+            has_audited_a_crash |= has_crashed;
+            audit_both_themes(ctx)
+        });
         found.extend(result.err().map(|error| format!("{}: {error}", preset.id)));
     }
-    ensure(found.is_empty(), found.join("\n"))
+    ensure(found.is_empty(), found.join("\n"))?;
+    ensure(has_audited_a_crash, "no playground offers to crash a machine")
 }
 
 /// Opens a playground during its first challenge, crashes a machine if it has any, and pauses.
-fn open_after_fault(ctx: &mut TestContext<'_>, preset: &Preset) -> Result<(), String> {
+/// Returns whether a machine was crashed.
+fn open_after_fault(ctx: &mut TestContext<'_>, preset: &Preset) -> Result<bool, String> {
     const CRASH: &str = "[data-role=fault-crash]:enabled";
     const AFTERMATH_MICROS: u64 = 500_000;
     let window = ctx.window;
@@ -324,14 +326,15 @@ fn open_after_fault(ctx: &mut TestContext<'_>, preset: &Preset) -> Result<(), St
     lab.wait_until_open()?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? == SCAN_MICROS))?;
     if window.find_all(CRASH)?.is_empty() {
-        return Ok(());
+        return Ok(false);
     }
     window.click(CRASH)?;
     window.click("[data-role=fault-target]:enabled")?;
     lab.wait_for("the crash to take effect", |lab| {
         Ok(lab.time_micros()? > SCAN_MICROS + AFTERMATH_MICROS)
     })?;
-    lab.pause()
+    lab.pause()?;
+    Ok(true)
 }
 
 pub(super) fn audit_both_themes(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -348,7 +351,7 @@ pub(super) fn audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let axe = match xtask::tools::axe_script() {
         Ok(axe) => axe,
         Err(error) => {
-            ctx.notes.push(format!("skipped axe-core: {error:#}"));
+            ctx.skip(format!("the audit needs axe-core: {error:#}"));
             return Ok(());
         }
     };

@@ -85,8 +85,7 @@ pub(super) fn survives_storage_and_network_failures(
     window.find(COMPLETE)?;
     accessibility::audit_both_themes(ctx)?;
 
-    if window.run("return 'serviceWorker' in navigator", &[])? == false {
-        ctx.notes.push("this engine has no service workers".to_owned());
+    if !ctx.has_service_workers()? {
         return Ok(());
     }
     window.wait_until("document.documentElement.dataset.offline === 'all'")?;

@@ -130,9 +130,7 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
 
 pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    let supported = "return 'serviceWorker' in navigator";
-    if ctx.window.run(supported, &[])? == false {
-        ctx.notes.push("this engine has no service workers".to_owned());
+    if !ctx.has_service_workers()? {
         return Ok(());
     }
     // A visit to the start page saves the whole site.
@@ -180,12 +178,13 @@ pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
 }
 
 /// Fails if the CSP has blocked an inline style since the console was last read. A blocked style
-/// raises no exception, so the runner checks this after every flow.
+/// raises no exception, so the runner checks this after every flow. Only Chromium exposes its
+/// console; in other browsers, [`loads_without_csp_violations`] reports the missing check once.
 pub(super) fn ensure_no_blocked_styles(window: &Window) -> Result<(), String> {
     if window.engine != Engine::Chromium {
         return Ok(());
     }
-    let violation = window.console().into_iter().find(|line| line.contains("inline style"));
+    let violation = window.console()?.into_iter().find(|line| line.contains("inline style"));
     violation.map_or(Ok(()), Err)
 }
 
@@ -202,16 +201,24 @@ pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ensure(
         violations == serde_json::json!([false, 1]),
         format!("the inline script was not blocked: {violations}"),
-    )?;
+    )
+}
+
+/// Violations during page load occur before a test can listen for them, so this reads the console.
+pub(super) fn loads_without_csp_violations(ctx: &mut TestContext<'_>) -> Result<(), String> {
     if ctx.window.engine != Engine::Chromium {
+        ctx.skip("only Chromium exposes the console, where blocked styles and scripts appear");
         return Ok(());
     }
-    // Violations during page load occur before a test can listen for them. They appear in the
-    // console, which only Chromium exposes. Reading it discards the violation provoked above.
+    ctx.open("")?;
+    ensure_no_csp_violations(ctx.window)?;
+    // Negative control: a blocked style must be noticed. Reading the console also empties it.
     let plant_style = "document.body.setAttribute('style', 'color: red');
         await new Promise(resolve => setTimeout(resolve, 200))";
     ctx.window.run_async(plant_style, &[])?;
-    ensure(ensure_no_blocked_styles(ctx.window).is_err(), "a blocked style went unnoticed")?;
+    let is_noticed =
+        ensure_no_blocked_styles(ctx.window).is_err_and(|error| error.contains("Content Security"));
+    ensure(is_noticed, "a blocked style went unnoticed")?;
     for text in [
         RING_SCENARIO,
         super::raft::RAFT_SCENARIO,
@@ -220,11 +227,15 @@ pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ] {
         ctx.open(&format!("#{}", encode_link(text)))?;
         LabPage { ctx }.wait_until_open()?;
-        std::thread::sleep(Duration::from_millis(500));
-        let output = ctx.window.console();
-        let output: Vec<_> =
-            output.iter().filter(|line| line.contains("Content Security")).collect();
-        ensure(output.is_empty(), format!("CSP violations: {output:?}"))?;
+        ensure_no_csp_violations(ctx.window)?;
     }
     Ok(())
+}
+
+/// Lets the page run briefly, and fails if the CSP has blocked anything since the last reading.
+fn ensure_no_csp_violations(window: &Window) -> Result<(), String> {
+    std::thread::sleep(Duration::from_millis(500));
+    let mut violations = window.console()?;
+    violations.retain(|line| line.contains("Content Security"));
+    ensure(violations.is_empty(), format!("CSP violations: {violations:?}"))
 }

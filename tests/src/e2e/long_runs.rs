@@ -115,7 +115,7 @@ pub(super) fn trace_hash_matches_native(ctx: &mut TestContext<'_>) -> Result<(),
 pub(super) fn measures_memory(ctx: &mut TestContext<'_>) -> bool {
     let is_chromium = ctx.window.engine == Engine::Chromium;
     if !is_chromium {
-        ctx.notes.push("skipped, because only Chromium measures memory".to_owned());
+        ctx.skip("only Chromium measures memory");
     }
     is_chromium
 }

@@ -60,6 +60,7 @@ mod transfers;
 pub mod vectors;
 mod wording;
 
+use self::report::Outcome;
 use crate::static_server::BLANK;
 use crate::webdriver::Window;
 
@@ -110,6 +111,7 @@ const MAIN_FLOWS: &[Flow] = flows![
     loading::works_offline_and_updates,
     parts::edit_brings_in_another_lab,
     loading::enforces_csp,
+    loading::loads_without_csp_violations,
 ];
 
 /// A script that is true unless the page is waiting for a part of its code, such as a lab.
@@ -305,12 +307,43 @@ pub struct TestContext<'a> {
     pub notes: Vec<String>,
     /// Distinguishes test failures from a page that never started.
     pub page_started: bool,
+    /// The reasons why checks were left out.
+    skip_reasons: Vec<String>,
 }
 
 impl<'a> TestContext<'a> {
     #[must_use]
     pub fn new(window: &'a Window, address: String) -> Self {
-        Self { window, address, notes: Vec::new(), page_started: false }
+        Self { window, address, notes: Vec::new(), page_started: false, skip_reasons: Vec::new() }
+    }
+
+    /// Records that a check cannot run in this browser or on this build.
+    ///
+    /// The flow may go on with its other checks and can still fail, but it no longer counts as
+    /// passed. Only a missing capability justifies this call. An unexpected result is a failure.
+    fn skip(&mut self, reason: impl Into<String>) {
+        let reason = reason.into();
+        if !self.skip_reasons.contains(&reason) {
+            self.skip_reasons.push(reason);
+        }
+    }
+
+    /// How the flow is counted if it has not failed.
+    fn outcome(&self) -> Outcome {
+        if self.skip_reasons.is_empty() {
+            Outcome::Passed
+        } else {
+            Outcome::Skipped(self.skip_reasons.join("; "))
+        }
+    }
+
+    /// Whether the browser can keep the open page for offline use. If not, this records a skip.
+    fn has_service_workers(&mut self) -> Result<bool, String> {
+        let is_supported = self.window.run("return 'serviceWorker' in navigator", &[])? == true;
+        if !is_supported {
+            self.skip("offline use needs service workers, which this browser lacks");
+        }
+        Ok(is_supported)
     }
 
     /// Opens the page with all panels expanded and no other stored state.

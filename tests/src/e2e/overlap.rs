@@ -9,7 +9,6 @@ use shardlab::scenario::parse;
 
 use super::{TestContext, ensure};
 use crate::paths;
-use crate::webdriver::Engine;
 
 const FIND_OVERLAPS: &str = include_str!("overlap.js");
 
@@ -21,47 +20,45 @@ const DEFAULT_END: Time = Time(10_000_000);
 
 /// A sample, since each scenario takes seconds. Listed by name so that new scenarios do not shift
 /// the width rotation.
-const SAMPLES: [&str; 22] = [
+const SAMPLES: [&str; 26] = [
     "bad-weather",
     "commit-by-hand",
     "crash-three-copies",
     "ids-clock-back",
     "load-clients",
+    "logical-shards",
     "paper-bounded",
     "paper-probes",
     "quorum-bug-no-tombstones",
     "quorum-siblings",
+    "raft-bug-ack-unsynced",
     "raft-bug-amnesia",
     "raft-bug-long-lease",
     "raft-edited-message",
     "raft-nemesis",
     "raft-transfer",
+    "reads-follower",
     "reads-lease-drift",
     "rendezvous-joins",
     "shards-large",
     "sql-deep-offset",
+    "sql-wrong-key",
     "storage-bug-ack",
     "txn-bug-blind-refresh",
     "txn-crash",
     "txn-queue",
 ];
-const CROSS_BROWSER_SAMPLES: [&str; 5] =
-    ["bad-weather", "logical-shards", "raft-bug-ack-unsynced", "reads-follower", "sql-wrong-key"];
 
 /// Set `ALL_WIDTHS` to check every scenario at every width.
 pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let is_exhaustive = std::env::var_os("ALL_WIDTHS").is_some();
     let width_count = if is_exhaustive { WIDTHS.len() } else { WIDTHS_PER_SCENARIO };
-    let samples: &[&str] = match ctx.window.engine {
-        Engine::Chromium => &SAMPLES,
-        Engine::Firefox | Engine::WebKit => &CROSS_BROWSER_SAMPLES,
-    };
     ctx.reset()?;
     let mut overlaps = Vec::new();
     let mut files = paths::files(&paths::root().join("static/scenarios"));
     let name = |file: &Path| file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    files.retain(|file| is_exhaustive || samples.contains(&&*name(file)));
-    ensure(is_exhaustive || files.len() == samples.len(), "a sampled scenario no longer exists")?;
+    files.retain(|file| is_exhaustive || SAMPLES.contains(&&*name(file)));
+    ensure(is_exhaustive || files.len() == SAMPLES.len(), "a sampled scenario no longer exists")?;
     for (index, file) in files.iter().enumerate() {
         let name = name(file);
         let scenario = parse(LABS, &paths::read(file)?).scenario;

@@ -18,13 +18,13 @@ const RAFT_PICTURE: &str = "#stage [data-role=majority]";
 const LOADED_PARTS: &str = r"return performance.getEntriesByType('resource')
     .flatMap(entry => entry.name.match(/split_(\w+)\.wasm$/)?.[1] ?? []).sort()";
 
-/// Whether the page under test is split. If not, this notes that the flow is skipped.
+/// Whether the page under test is split. If not, this records a skip.
 fn is_split(ctx: &mut TestContext<'_>) -> Result<bool, String> {
     lab::open(ctx, RING_SCENARIO)?;
     let lists_parts = "return (await (await fetch('./offline.js')).text()).includes('/split_')";
     let is_split = ctx.window.run_async(lists_parts, &[])? == true;
     if !is_split {
-        ctx.notes.push("skipped: this build is not split".to_owned());
+        ctx.skip("this build is not split");
     }
     Ok(is_split)
 }
@@ -114,8 +114,7 @@ pub(super) fn failed_download_is_retried(ctx: &mut TestContext<'_>) -> Result<()
 
 pub(super) fn link_opens_offline_afterwards(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open(RAFT_EXAMPLE)?;
-    if ctx.window.run("return 'serviceWorker' in navigator", &[])? == false {
-        ctx.notes.push("this engine has no service workers".to_owned());
+    if !ctx.has_service_workers()? {
         return Ok(());
     }
     ctx.window.wait_until("document.documentElement.dataset.offline === 'used'")?;

@@ -10,7 +10,7 @@
 
 use super::lab;
 use super::{TestContext, ensure};
-use crate::webdriver::ViewportPoint;
+use crate::webdriver::{Engine, ViewportPoint};
 
 pub(super) const PLACEMENT_SCENARIO: &str = "\
 title    Four strategies
@@ -98,6 +98,10 @@ const MEASURE_ELEMENT: &str =
     return [box.left + box.width / 2, box.top + box.height / 2, box.width];";
 
 pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    if ctx.window.engine != Engine::Chromium {
+        ctx.skip("only Chromium's driver emulates touch input");
+        return Ok(());
+    }
     let lab = lab::open(ctx, "seed 7\nplace a: ring, 6 nodes, 20 vnodes\nload 500 keys\n")?;
     let ring = "[data-role='placement-background']";
     lab.ctx.window.find(ring)?;
@@ -123,11 +127,8 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let (near, far) = (width * 0.1, width * 0.45);
     let pinch_out =
         [drag_path((x, y - near), (x, y - far)), drag_path((x, y + near), (x, y + far))];
-    let touch_result = lab.ctx.window.touch(&pinch_out);
-    if touch_result.is_err() || lab.ctx.window.run("return touched", &[])? == 0 {
-        lab.ctx.notes.push("skipped: this driver does not support touch input".to_owned());
-        return Ok(());
-    }
+    lab.ctx.window.touch(&pinch_out)?;
+    ensure(lab.ctx.window.run("return touched", &[])? != 0, "no touch reached the page")?;
     let zoom = |lab: &lab::LabPage<'_, '_>| -> Result<f64, String> {
         let script = "return parseFloat(document.querySelector('[data-role=zoom]').textContent)";
         Ok(lab.ctx.window.run(script, &[])?.as_f64().unwrap_or(1.0))
@@ -230,16 +231,11 @@ pub(super) fn imports_and_caches_key_file(ctx: &mut TestContext<'_>) -> Result<(
     })?;
     lab.ctx.window.reload()?;
     lab.wait_until_open()?;
-    // Some drivers lose Cache Storage on reload.
-    let cached = lab.ctx.window.run_async(HAS_CACHED_FILE, &[])? == true;
+    let is_cached = lab.ctx.window.run_async(HAS_CACHED_FILE, &[])? == true;
+    ensure(is_cached, "the imported file is not in Cache Storage after a reload")?;
     let shows_keys =
         "return document.querySelector('[data-role=placement]')?.textContent.includes('3 keys')";
-    if cached {
-        return lab
-            .wait_for("the cached file", |lab| Ok(lab.ctx.window.run(shows_keys, &[])? == true));
-    }
-    lab.ctx.notes.push("this driver loses Cache Storage on reload".to_owned());
-    lab.ctx.window.find("[data-role='missing-file']").map(drop)
+    lab.wait_for("the cached file", |lab| Ok(lab.ctx.window.run(shows_keys, &[])? == true))
 }
 
 pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), String> {

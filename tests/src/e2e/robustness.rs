@@ -54,16 +54,16 @@ pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String
     let visible: Vec<&str> =
         visible.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
     ensure(visible == printed, format!("expected {printed:?} in print, found {visible:?}"))?;
-    // Not every driver supports printing.
     match lab.ctx.window.print() {
         Ok(pdf) => {
             let pages = count_pdf_pages(&pdf);
             ensure(pages == 1, format!("expected 1 printed page, found {pages}"))
         }
-        Err(error) => {
-            lab.ctx.notes.push(format!("nothing was printed: {error}"));
+        Err(error) if error.starts_with("unknown command") => {
+            lab.ctx.skip("the pages were not counted, because this driver has no print command");
             Ok(())
         }
+        Err(error) => Err(error),
     }
 }
 

@@ -82,7 +82,7 @@ impl Runner<'_> {
         let mut reusable_window_and_server = None;
         for &(name, flow) in flows {
             let name = format!("{}: {name}", engine.name());
-            self.report.test(&name, || {
+            self.report.skippable_test(&name, || {
                 let mut retried = false;
                 loop {
                     // A failed flow may leave any state behind, so its window is not reused.
@@ -92,8 +92,9 @@ impl Runner<'_> {
                     let result = flow(&mut ctx).and_then(|()| ensure_no_blocked_styles(&window));
                     ctx.notes.iter().for_each(|remark| println!("note: {name}: {remark}"));
                     let Err(error) = result else {
+                        let outcome = ctx.outcome();
                         reusable_window_and_server = Some(ServedWindow { window, server });
-                        return Ok(());
+                        return Ok(outcome);
                     };
                     let hung = !ctx.page_started || !window.is_rendering(FRAME_TIMEOUT);
                     let error = format!("{error}\n{}", diagnostics(&window, &name));
@@ -129,6 +130,7 @@ fn diagnostics(window: &Window, name: &str) -> String {
     // The screenshot's path, or the error that prevented saving it.
     let screenshot = window.screenshot(&file).err().unwrap_or_else(|| file.display().to_string());
     let url = window.address().unwrap_or_default();
-    let console: String = window.console().iter().map(|line| format!("\n  {line}")).collect();
+    let messages = window.console().unwrap_or_default();
+    let console: String = messages.iter().map(|line| format!("\n  {line}")).collect();
     format!("  screenshot: {screenshot}\n  url: {url}{console}")
 }

@@ -357,17 +357,15 @@ impl Window {
         decode_base64(&response)
     }
 
-    /// Console messages (Chromium only).
-    pub fn console(&self) -> Vec<String> {
-        let log = self
-            .diagnostic_call("POST", "/se/log", &json!({ "type": "browser" }))
-            .unwrap_or(Value::Null);
+    /// Returns and clears the console's messages. This fails in browsers other than Chromium.
+    pub fn console(&self) -> Result<Vec<String>, String> {
+        let log = self.diagnostic_call("POST", "/se/log", &json!({ "type": "browser" }))?;
         let entries = log.as_array().into_iter().flatten();
         let line = |entry: &Value| {
             let field = |name: &str| entry[name].as_str().unwrap_or_default().to_owned();
             format!("{}: {}", field("level"), field("message"))
         };
-        entries.map(line).collect()
+        Ok(entries.map(line).collect())
     }
 
     /// Sends a Chrome DevTools Protocol command (Chromium only).

@@ -7,6 +7,7 @@
 //! A *flow* is one end-to-end test of the web page. `harness`, the binary in `tests/`, runs the
 //! flows in each browser [`Engine`].
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
@@ -282,6 +283,9 @@ struct Report {
     skipped: u64,
     /// Failures and skipped checks, repeated in the summary.
     notes: Vec<String>,
+    /// Tests of the running binary that have left out a check. Rust's test runner cannot skip a
+    /// test that has started, so such a test prints a note and the runner counts it as passed.
+    incomplete_tests: BTreeSet<String>,
 }
 
 impl Report {
@@ -297,15 +301,31 @@ impl Report {
                 let mut fields = result.split([';', '.']);
                 fields.find_map(|field| field.strip_suffix(label)?.trim().parse().ok()).unwrap_or(0)
             };
-            self.passed += count("passed");
+            let passed: u64 = count("passed");
+            let incomplete = passed.min(std::mem::take(&mut self.incomplete_tests).len() as u64);
+            self.passed += passed - incomplete;
             self.failed += count("failed");
-            self.skipped += count("ignored");
-        } else if line.contains("... FAIL") || line.starts_with("note: ") {
-            // Tests announce skipped checks with `note:`. Rust's backtrace hint starts the same
-            // way.
-            self.notes.extend((!line.contains("RUST_BACKTRACE")).then(|| line.to_owned()));
+            self.skipped += count("ignored") + incomplete;
+            return;
+        }
+        if let Some(test) = name_between(line, "note: skipped ", ": ") {
+            self.incomplete_tests.insert(test.to_owned());
+        } else if let Some(test) = name_between(line, "test ", " ... FAILED") {
+            self.incomplete_tests.remove(test);
+        }
+        // Rust's hint about backtraces starts like the notes of our tests.
+        let is_note = line.starts_with("note: ") && !line.contains("RUST_BACKTRACE");
+        let is_worth_repeating =
+            is_note || line.contains("... FAIL") || line.contains("... SKIPPED");
+        if is_worth_repeating && !self.notes.iter().any(|note| note == line) {
+            self.notes.push(line.to_owned());
         }
     }
+}
+
+/// The text of `line` after `prefix` and before the first `separator`.
+fn name_between<'a>(line: &'a str, prefix: &str, separator: &str) -> Option<&'a str> {
+    line.strip_prefix(prefix)?.split_once(separator).map(|(name, _)| name)
 }
 
 #[cfg(test)]
@@ -321,5 +341,30 @@ mod tests {
         report.record("test result: FAILED. 2 passed; 3 failed; 0 ignored; 0 filtered out");
         assert_eq!((report.passed, report.failed, report.skipped), (12, 3, 1));
         assert_eq!(report.notes, ["test two ... FAILED"]);
+    }
+
+    #[test]
+    fn a_test_without_its_oracle_does_not_count_as_passed() {
+        let mut report = Report::default();
+        report.record("note: skipped sql::joins: python3 has no SQLite");
+        report.record("note: skipped sql::joins: python3 has no duckdb");
+        report.record("note: skipped sql::types: python3 has no duckdb");
+        report.record("test sql::types ... FAILED");
+        report.record("test result: FAILED. 4 passed; 1 failed; 0 ignored");
+        assert_eq!((report.passed, report.failed, report.skipped), (3, 1, 1));
+
+        // The notes of one binary do not affect the next.
+        report.record("test result: ok. 2 passed; 0 failed; 0 ignored");
+        assert_eq!((report.passed, report.failed, report.skipped), (5, 1, 1));
+    }
+
+    #[test]
+    fn a_skipped_flow_is_listed_and_counted_once() {
+        let skipped = "test firefox: long_runs::memory ... SKIPPED: only Chromium measures memory";
+        let mut report = Report::default();
+        report.record(skipped);
+        report.record("test result: ok. 3 passed; 0 failed; 1 ignored");
+        assert_eq!((report.passed, report.failed, report.skipped), (3, 0, 1));
+        assert_eq!(report.notes, [skipped]);
     }
 }
