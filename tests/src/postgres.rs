@@ -1,12 +1,13 @@
 //! A local PostgreSQL server for differential tests.
 
 use std::io::{BufRead, BufReader, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, channel};
 use std::time::Duration;
 
 use shardlab_advisor_cli::servers::{Package, Postgres};
+use shardlab_test_scale::report_skipped;
 
 const SETTINGS: [&str; 3] =
     ["max_connections=20", "deadlock_timeout=20ms", "max_prepared_transactions=8"];
@@ -18,11 +19,18 @@ pub struct Server(Postgres);
 impl Server {
     /// Starts an empty server.
     pub fn start() -> Result<Self, String> {
-        // The fixtures were recorded on version 15, so it is preferred.
-        let preferred = Package::POSTGRES.find(Some(Path::new("/usr/lib/postgresql/15/bin")));
-        let bin_dir = preferred.or_else(|_| Package::POSTGRES.find(None));
-        let server = bin_dir.and_then(|directory| Postgres::start(&directory, 1, &SETTINGS));
+        let server = Postgres::start(&find_binaries()?, 1, &SETTINGS);
         server.map(Self).map_err(|error| error.to_string())
+    }
+
+    /// Starts an empty server, or reports the current test as skipped if PostgreSQL is missing.
+    ///
+    /// # Panics
+    /// If PostgreSQL is installed but does not start, which may be a bug of ours.
+    #[must_use]
+    pub fn start_or_skip() -> Option<Self> {
+        find_binaries().map_err(report_skipped).ok()?;
+        Some(Self::start().expect("PostgreSQL is installed and should start"))
     }
 
     #[must_use]
@@ -35,6 +43,12 @@ impl Server {
     pub fn dir(&self) -> &Path {
         self.0.socket_dir()
     }
+}
+
+/// The directory of PostgreSQL's programs. Version 15 is preferred, as it recorded the fixtures.
+fn find_binaries() -> Result<PathBuf, String> {
+    let preferred = Package::POSTGRES.find(Some(Path::new("/usr/lib/postgresql/15/bin")));
+    preferred.or_else(|_| Package::POSTGRES.find(None)).map_err(|error| error.to_string())
 }
 
 /// One client of a server, through `psql`.

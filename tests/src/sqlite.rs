@@ -24,6 +24,9 @@ for line in sys.stdin:
         print("!" + str(error).replace("\n", " "), flush=True)
 "#;
 
+/// Fails unless SQLite has `RIGHT JOIN` and `FULL JOIN`, which came with version 3.39.
+const VERSION_PROBE: &str = "import sqlite3; assert sqlite3.sqlite_version_info >= (3, 39)";
+
 /// A running SQLite.
 #[derive(Debug)]
 pub struct Oracle {
@@ -37,23 +40,23 @@ pub type QueryResult = Result<Vec<String>, String>;
 
 impl Oracle {
     /// Opens an empty database. Returns `None` without Python or SQLite 3.39.
+    ///
+    /// # Panics
+    /// If both are installed, but our script does not answer.
     #[must_use]
     pub fn new() -> Option<Self> {
+        let probe = Command::new("python3").args(["-c", VERSION_PROBE]).output();
+        if !probe.is_ok_and(|output| output.status.success()) {
+            return None;
+        }
         let mut command = Command::new("python3");
-        command
-            .args(["-c", SCRIPT])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null());
-        let mut process = command.spawn().ok()?;
-        let stdin = process.stdin.take()?;
-        let stdout = BufReader::new(process.stdout.take()?);
+        command.args(["-c", SCRIPT]).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = command.spawn().expect("python3 should start");
+        let stdin = process.stdin.take().expect("stdin is piped");
+        let stdout = BufReader::new(process.stdout.take().expect("stdout is piped"));
         let mut oracle = Self { process, stdin, stdout };
-        // RIGHT and FULL JOIN came with 3.39.
-        let full_join_result = oracle.query(
-            "SELECT 1 FROM (SELECT 1 AS a) AS x FULL JOIN (SELECT 1 AS a) AS y ON x.a = y.a",
-        );
-        full_join_result.is_ok().then_some(oracle)
+        oracle.query("SELECT 1").expect("the script should answer");
+        Some(oracle)
     }
 
     pub fn query(&mut self, sql: &str) -> QueryResult {

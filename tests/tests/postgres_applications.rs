@@ -16,10 +16,7 @@ fn no_statement_differs_silently() {
         // The recorded statements have no public source, so a download lacks them.
         return report_skipped("no schema in SHARDLAB_CORPORA has a `statements.csv`");
     }
-    let server = match Server::start() {
-        Ok(server) => server,
-        Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
-    };
+    let Some(server) = Server::start_or_skip() else { return };
     for directory in directories {
         let results = applications::run(&server.connection_string(), &directory).unwrap();
         let applications::CallCounts { executed, calls } = applications::executed_calls(&results);

@@ -5,7 +5,6 @@ use std::process::{Command, Stdio};
 
 use harness::paths;
 use harness::postgres::Server;
-use shardlab_testkit::report_skipped;
 
 const RESULT_DELIMITER: &str = "~~";
 
@@ -63,13 +62,7 @@ fn query_postgres(server: &Server, statements: &[String]) -> Vec<Vec<String>> {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn fixtures_match_postgres() {
-    let server = match Server::start() {
-        Ok(server) => server,
-        Err(error) => {
-            report_skipped(format!("PostgreSQL is not available ({error})"));
-            return;
-        }
-    };
+    let Some(server) = Server::start_or_skip() else { return };
     let files = paths::files(&paths::root().join("core/sql/tests/it/statements/postgres_fixtures"));
     assert!(files.len() >= 5, "{files:?}");
     for path in files {

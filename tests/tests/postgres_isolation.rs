@@ -12,7 +12,6 @@ use shardlab::isolation::{
     Assignment, Engine, Filter, IsolationLevel, KeySet, KeyValue, ResumedStatement, SavepointOp,
     Statement, StatementOutput, StatementStatus, TransactionId, TxnError, WaitPolicy,
 };
-use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 
 const INITIAL_ROWS: [KeyValue; 3] =
@@ -370,13 +369,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> TrialRe
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn interleavings_match_postgres() {
-    let server = match Server::start() {
-        Ok(server) => server,
-        Err(error) => {
-            report_skipped(format!("PostgreSQL is not available ({error})"));
-            return;
-        }
-    };
+    let Some(server) = Server::start_or_skip() else { return };
     // A quick test run samples 30 of these seeds.
     let seeds = scale::seeds(30, 0..=299);
     let trials = seeds.len();

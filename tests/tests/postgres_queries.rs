@@ -3,7 +3,6 @@
 use harness::postgres::{Client, Server};
 use shardlab::sql::distributed_planner::JoinStrategy;
 use shardlab::sql::{Cluster, Dialect, SqlState, Value};
-use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::random::GeneratedQuery;
 use shardlab_testkit_sql::typed::{SHARDINGS, StatementGenerator, TABLES};
@@ -69,10 +68,7 @@ fn reshard(cluster: &mut Cluster, generator: &mut StatementGenerator) -> String 
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn random_statements_match_postgres() {
-    let server = match Server::start() {
-        Ok(server) => server,
-        Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
-    };
+    let Some(server) = Server::start_or_skip() else { return };
     let mut client = Client::open(&server);
     // Use the C locale, which orders text by bytes, and make psql print NULL as `query_cluster`
     // does.

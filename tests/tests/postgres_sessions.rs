@@ -7,7 +7,6 @@ use harness::postgres::{Client, Server, normalize_response};
 use shardlab::base::Rng;
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, DefaultSharding, Dialect, Progress, Reply, Settings, SqlError};
-use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::concurrent::{
     CREATE_CHILD_TABLE, CREATE_TEST_TABLE, REFERENTIAL_ACTIONS, SELECT_CHILD_ROWS,
@@ -211,13 +210,7 @@ fn sessions_with_foreign_keys_match_postgres() {
 }
 
 fn run_trials(with_foreign_keys: bool) {
-    let server = match Server::start() {
-        Ok(server) => server,
-        Err(error) => {
-            report_skipped(format!("PostgreSQL is not available ({error})"));
-            return;
-        }
-    };
+    let Some(server) = Server::start_or_skip() else { return };
     // A quick run uses 30 seeds from this range, and a full run all of them.
     let seeds = scale::seeds(30, 0..=199);
     let trials = seeds.len();

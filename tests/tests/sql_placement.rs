@@ -5,7 +5,6 @@ use shardlab::base::Rng;
 use shardlab::sql::Value;
 use shardlab::sql::shard::{ShardingRule, VendorHash};
 use shardlab::sql::value::Type;
-use shardlab_testkit::report_skipped;
 use shardlab_testkit_sql::{cluster, reply};
 
 /// The shard that stores each key. Also asserts that a single-shard lookup finds the row.
@@ -60,10 +59,7 @@ fn published_keys_land_on_their_shards() {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn hashing_matches_postgres() {
-    let server = match Server::start() {
-        Ok(server) => server,
-        Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
-    };
+    let Some(server) = Server::start_or_skip() else { return };
     let (mut client, mut rng) = (Client::open(&server), Rng::derive(16, 7));
     // Each type with the SQL expression that computes its 32-bit hash.
     let sql_types = [

@@ -4,7 +4,6 @@ use harness::postgres::{Client, Server};
 use shardlab::base::Rng;
 use shardlab::sql::parse::parse;
 use shardlab::sql::{Cluster, Dialect, Progress, Reply, SqlResult};
-use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::{cluster, rows};
 
@@ -120,10 +119,7 @@ fn scripts_give_expected_results() {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn scripts_match_postgres() {
-    let server = match Server::start() {
-        Ok(server) => server,
-        Err(error) => return report_skipped(format!("PostgreSQL is not available ({error})")),
-    };
+    let Some(server) = Server::start_or_skip() else { return };
     // Client 0 creates the table and watches for waits; the others are the scripts' sessions.
     let mut clients = [(); 4].map(|()| Client::open(&server));
     for script in SCRIPTS {

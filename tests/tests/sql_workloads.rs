@@ -4,7 +4,6 @@
 use clap::ValueEnum;
 use harness::postgres::{Client, Server};
 use shardlab_cli::sql::workload::{WorkloadArgs, WorkloadKind, run};
-use shardlab_testkit::report_skipped;
 
 /// `scale` is the number of TPC-C warehouses, or thousands of customers or records.
 fn workload_config(name: WorkloadKind, scale: u64, transactions: u64) -> WorkloadArgs {
@@ -24,10 +23,8 @@ fn workload_config(name: WorkloadKind, scale: u64, transactions: u64) -> Workloa
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn workloads_match_postgres() {
-    match Server::start() {
-        Ok(server) => run_all(Some(Client::open(&server))),
-        Err(error) => report_skipped(format!("PostgreSQL is not available ({error})")),
-    }
+    let Some(server) = Server::start_or_skip() else { return };
+    run_all(Some(Client::open(&server)));
 }
 
 #[test]

@@ -36,12 +36,16 @@ impl KnownHistory {
     }
 
     /// The third-party corpus, or `None` if it is not available.
+    ///
+    /// # Panics
+    /// If the corpus is present, but has no histories of one of the three formats.
     #[must_use]
     pub fn external() -> Option<Vec<Self>> {
         let dir = corpora::find("histories")?;
         let load_dir = |format: &str, subdir: &str, linearizable: &dyn Fn(&str) -> bool| {
-            let files = paths::files(&dir.join(subdir)).into_iter();
-            let known = files.map(|file| {
+            let files = paths::files(&dir.join(subdir));
+            assert!(!files.is_empty(), "`histories/{subdir}` is empty; run `cargo xtask corpora`");
+            let known = files.into_iter().map(|file| {
                 let linearizable = linearizable(&name(&file));
                 Self { file, format: format.to_owned(), linearizable }
             });

@@ -103,5 +103,7 @@ pub fn assert_shrinks_when_soaking(labs: Registry, scenario: &str) {
     println!("failing scenario:\n{scenario}---");
     if scale::is_soak() {
         assert_shrinks(labs, scenario, MAX_SHRUNK_STATEMENTS);
+    } else {
+        scale::report_skipped("shrinking the failure needs SHARDLAB_TEST_SCALE=2 or more");
     }
 }
