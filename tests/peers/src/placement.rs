@@ -390,7 +390,9 @@ fn bench_joins() {
             },
             "Sorted merge",
             || {
-                let merge = || black_box(sorted.merged(&ReferenceRing::points(black_box(nodes))));
+                // A fresh copy starts in the processor's cache, as our ring does.
+                let copy = black_box(sorted.clone());
+                let merge = || black_box(copy.merged(&ReferenceRing::points(black_box(nodes))));
                 time_ms(merge).elapsed_ms
             },
         );
