@@ -95,15 +95,11 @@ pub fn assert_shrinks(labs: Registry, scenario: &str, max_statements: usize) {
     expect_violation(&text);
 }
 
-/// Like [`assert_shrinks`], but only in soak runs (the longest test scale), because shrinking a
-/// long fault schedule takes minutes.
+/// Like [`assert_shrinks`], for a failure that a search of random fault schedules has found.
 ///
-/// Always prints the scenario, so that a developer can copy it into `tests/bugs`.
-pub fn assert_shrinks_when_soaking(labs: Registry, scenario: &str) {
+/// Shrinking a long schedule is slow, so this is for tests of the full tier. The scenario is
+/// printed, so that a developer can copy it into `tests/bugs`.
+pub fn assert_found_failure_shrinks(labs: Registry, scenario: &str) {
     println!("failing scenario:\n{scenario}---");
-    if scale::is_soak() {
-        assert_shrinks(labs, scenario, MAX_SHRUNK_STATEMENTS);
-    } else {
-        scale::report_skipped("shrinking the failure needs SHARDLAB_TEST_SCALE=2 or more");
-    }
+    assert_shrinks(labs, scenario, MAX_SHRUNK_STATEMENTS);
 }

@@ -79,11 +79,6 @@ pub fn is_replay() -> bool {
     replayed_seed().is_some()
 }
 
-/// Whether the scale is larger than `full`.
-pub fn is_soak() -> bool {
-    matches!(Scale::from_env(), Scale::Full { multiple: 2.. })
-}
-
 /// An iteration count at the current scale.
 pub fn count(quick: u64, full: u64) -> u64 {
     match Scale::from_env() {

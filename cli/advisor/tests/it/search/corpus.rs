@@ -35,7 +35,7 @@ struct Score {
     known: usize,
 }
 
-/// The directory of a case. If it has no `schema.sql`, as several have not in a downloaded corpus,
+/// The directory of a case. A downloaded corpus lacks the `schema.sql` of several cases, and then
 /// this reports the current test as skipped.
 pub(super) fn directory_or_skip(case: &str) -> Option<PathBuf> {
     let schema = corpora::find_or_skip(&format!("schemas/{case}/schema.sql"))?;

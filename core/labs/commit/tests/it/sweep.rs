@@ -382,8 +382,7 @@ fn planted_bugs_are_detected() {
         let failing_seed = (1..=60).find(fails);
         println!("{bug_name}: found with seed {failing_seed:?}");
         let seed = failing_seed.unwrap_or_else(|| panic!("{bug_name} was not found in 60 seeds"));
-        // Extended (soak) test runs also check that the failing scenario can be minimized.
-        bugs::assert_shrinks_when_soaking(LABS, &fault_scenario(seed, BANKS[bank_index], &bug));
+        bugs::assert_found_failure_shrinks(LABS, &fault_scenario(seed, BANKS[bank_index], &bug));
     }
 }
 
@@ -418,7 +417,7 @@ fn audit_anomalies_and_replicated_bugs_are_detected() {
         let seed = failing_seed
             .unwrap_or_else(|| panic!("{options}, {extra}: {invariant} held for 60 seeds"));
         if extra.starts_with("bug") {
-            bugs::assert_shrinks_when_soaking(
+            bugs::assert_found_failure_shrinks(
                 LABS,
                 &audited_scenario(seed, options, &format!("{extra}\n")),
             );

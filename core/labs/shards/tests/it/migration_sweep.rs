@@ -179,8 +179,7 @@ fn finds_each_planted_migration_bug() {
             Vec::<String>::new(),
             "the scenario also fails without {bug_name}"
         );
-        // In the long-running soak tier, also check that the failing scenario can be minimized.
-        bugs::assert_shrinks_when_soaking(LABS, &scenario(seed, &bug));
+        bugs::assert_found_failure_shrinks(LABS, &scenario(seed, &bug));
     }
 }
 

@@ -14,8 +14,7 @@
 //!
 //! `scale::seeds(n, range)` yields only `n` of the seeds in a quick test run; `scale::is_replay()`
 //! means that a single seed is being rerun. `sweep` fails on any violation and returns the sums of
-//! the counts. `assert_shrinks_when_soaking` checks that a failing scenario can be minimized, but
-//! only in the longest (*soak*) test runs.
+//! the counts. `assert_found_failure_shrinks` checks that a failing scenario can be minimized.
 
 use std::fmt::Write;
 
@@ -122,7 +121,7 @@ fn finds_each_region_bug() {
         let found = (30..=90).find(|seed| !run_seed(*seed, &bug).violations.is_empty());
         println!("{bug_name}: found with seed {found:?}");
         let seed = found.unwrap_or_else(|| panic!("no seed exposed {bug_name}"));
-        bugs::assert_shrinks_when_soaking(LABS, &scenario(seed, &bug));
+        bugs::assert_found_failure_shrinks(LABS, &scenario(seed, &bug));
     }
 }
 
@@ -166,7 +165,7 @@ fn finds_each_mvcc_bug() {
         });
         println!("{bug_name}: found with seed {found:?}");
         let seed = found.unwrap_or_else(|| panic!("no seed exposed {bug_name}"));
-        bugs::assert_shrinks_when_soaking(LABS, &text(seed));
+        bugs::assert_found_failure_shrinks(LABS, &text(seed));
     }
 }
 
