@@ -12,17 +12,18 @@ permissions:
 
 jobs:
   test:
-    # The steps below rely on what this image has: Conda, Java, Maven, Node.js, Chrome and Firefox.
+    # The steps below rely on what this image has: Conda, Java, Maven, Chrome and Firefox.
     runs-on: ubuntu-24.04
     timeout-minutes: 300
-    env:
-      CARGO_INCREMENTAL: 0
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/cache
-      - uses: actions/setup-python@v5
+      - uses: actions/setup-node@v7
         with:
-          python-version: "3.12"
+          node-version: 26
+      - uses: actions/setup-python@v7
+        with:
+          python-version: "3.14"
       - run: pip install cqlsh duckdb 'psycopg[binary]' psycopg2-binary pymongo
       - run: npm install --global dynalite
       # The image has a newer PostgreSQL, but the expected results were recorded on version 15.
@@ -44,7 +45,7 @@ jobs:
       - run: cargo xtask corpora
       - run: PATH="$PATH:$RUNNER_TEMP/servers/bin" cargo xtask test --full
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: screenshots
           path: target/lab/failed

@@ -14,10 +14,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 180
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - uses: ./.github/actions/cache
       # Each run continues from the corpus of the last one, for as long as GitHub keeps it.
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v6
         with:
           path: tests/fuzz/corpus
           key: fuzz-corpus-${{ github.run_id }}
@@ -25,12 +25,12 @@ jobs:
       - run: cargo xtask fuzz --minutes 10
       # `actions/cache` saves only after a success, so one failing target would lose the progress of all.
       - if: ${{ !cancelled() }}
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: tests/fuzz/corpus
           key: fuzz-corpus-${{ github.run_id }}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: failing-inputs
           path: tests/fuzz/artifacts

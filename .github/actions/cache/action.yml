@@ -5,7 +5,7 @@ runs:
   using: composite
   steps:
     - uses: Swatinem/rust-cache@v2
-    - uses: actions/cache@v4
+    - uses: actions/cache@v6
       with:
         path: ~/.cache/shardlab
         key: tools-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('Cargo.lock', 'xtask/src/tools.rs', 'web/editor/package-lock.json') }}

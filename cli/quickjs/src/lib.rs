@@ -18,7 +18,7 @@ use std::{env, fs};
 use shardlab_lab_program::sandbox::{self, Engine, EngineProvider};
 
 /// The name under which `cargo xtask quickjs` installs the module in the tool directory.
-const INSTALLED_FILE: &str = "quickjs-3.11.1.wasm";
+const INSTALLED_FILE: &str = "quickjs-3.12.0.wasm";
 
 static PROVIDER: EngineProvider = engine;
 

@@ -86,7 +86,7 @@ impl Engine {
             return Some(self.fail(id, failure));
         }
         let Some(assignment) = assignment else {
-            let rows = SmallVec::from_buf([KeyValue { key, value }]);
+            let rows = SmallVec::inline([KeyValue { key, value }]);
             return Some(StatementStatus::Done(StatementOutput::Rows(rows)));
         };
         let new_value = assignment.apply(value);

@@ -76,7 +76,7 @@ impl Version {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Row {
     /// Oldest first. Most rows have at most two, stored inline.
-    pub(super) versions: SmallVec<[Version; INLINE_VERSIONS]>,
+    pub(super) versions: SmallVec<Version, INLINE_VERSIONS>,
     /// A lock that was taken without a write.
     pub(super) locked_by: Option<RowLock>,
 }

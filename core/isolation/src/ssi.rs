@@ -30,7 +30,7 @@ use smallvec::SmallVec;
 
 /// A small sorted set.
 #[derive(Clone, Debug, Default)]
-struct TxnSet(SmallVec<[TransactionId; 4]>);
+struct TxnSet(SmallVec<TransactionId, 4>);
 
 impl TxnSet {
     fn insert(&mut self, id: TransactionId) {

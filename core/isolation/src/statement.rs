@@ -173,7 +173,7 @@ pub fn read_filter(statement: Statement) -> Filter {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatementOutput {
     /// Rows in key order.
-    Rows(SmallVec<[KeyValue; 1]>),
+    Rows(SmallVec<KeyValue, 1>),
     RowsAffected(u32),
     /// A savepoint operation succeeded.
     Savepoint,

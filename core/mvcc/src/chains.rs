@@ -18,7 +18,7 @@ pub struct OldVersion<T, V> {
 }
 
 /// The superseded versions of one key, oldest first. Most chains have one, which is stored inline.
-pub type Chain<T, V> = SmallVec<[OldVersion<T, V>; 1]>;
+pub type Chain<T, V> = SmallVec<OldVersion<T, V>, 1>;
 
 /// A map from keys to chains. Implementations trade lookups by time against the cost of cloning.
 pub trait ChainMap<K, T, V> {

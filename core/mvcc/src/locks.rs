@@ -69,7 +69,7 @@ struct Waiter<K, O> {
 pub struct LockTable<K: Ord, O> {
     /// An owner that upgrades its lock keeps its weaker claim too, so that rolling back to a
     /// savepoint restores it.
-    granted: BTreeMap<K, SmallVec<[Claim<O>; 1]>>,
+    granted: BTreeMap<K, SmallVec<Claim<O>, 1>>,
     /// In arrival order. An owner has at most one entry.
     queue: Vec<Waiter<K, O>>,
 }

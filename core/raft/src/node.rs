@@ -127,7 +127,7 @@ pub struct Node<P: Payload> {
     pub(super) unapplied_snapshot: Option<Rc<Snapshot<P>>>,
     /// The memberships in the log, oldest first, and the one that precedes them. Never empty. The
     /// last is in effect, and the others are kept because truncating the log can bring them back.
-    pub(super) memberships: SmallVec<[MembershipEntry; 1]>,
+    pub(super) memberships: SmallVec<MembershipEntry, 1>,
     pub(super) log: Log<P>,
     pub(super) write_state: WriteState<P>,
     /// The last index known to be on this node's own disk; an installed snapshot counts at once. It

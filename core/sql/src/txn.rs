@@ -143,7 +143,7 @@ pub struct TxnContext {
     /// parts of the same statement.
     pub read_seq: Option<u32>,
     /// The tables that the requests of this round read, lock or write.
-    pub tables: SmallVec<[TableUse; 2]>,
+    pub tables: SmallVec<TableUse, 2>,
     /// The number of shard requests in the round. Their results share the statement's memory.
     pub fan_out: usize,
     /// The memory that the statement's plan takes, which a shard cannot use to execute it.

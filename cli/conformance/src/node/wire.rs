@@ -4,6 +4,7 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use postcard::UnexpectedEnd;
 use postcard::de_flavors::{Flavor, Slice};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -13,7 +14,7 @@ use serde_json::Value as Json;
 pub(super) fn encode(message: &impl Serialize) -> Json {
     // Message types have a summary variant that stands in for large messages in simulator traces.
     // That variant cannot be serialized, but it is never sent either.
-    let bytes = postcard::to_allocvec(message)
+    let bytes = postcard::to_vec(message)
         .expect("only the message summaries in traces fail to serialize");
     STANDARD.encode(bytes).into()
 }
@@ -30,7 +31,7 @@ pub(super) fn decode<M: DeserializeOwned>(json: &Json) -> Option<M> {
 /// Far more than any real message needs, and far less than a thread has.
 const MAX_STACK_BYTES: usize = 256 * 1024;
 
-/// A postcard byte source that returns an error once decoding has used `MAX_STACK_BYTES` of stack.
+/// A postcard byte source that ends early once decoding has used `MAX_STACK_BYTES` of stack.
 /// Some message types are recursive, and postcard has no depth limit of its own.
 struct StackLimited<'de> {
     bytes: Slice<'de>,
@@ -45,12 +46,13 @@ fn stack_address() -> usize {
 
 impl<'de> Flavor<'de> for StackLimited<'de> {
     type Remainder = &'de [u8];
-    type Source = &'de [u8];
+    type PopError = UnexpectedEnd;
+    type FinalizeError = !;
 
     /// Every level of nesting reads a tag or a length through this method.
-    fn pop(&mut self) -> postcard::Result<u8> {
+    fn pop(&mut self) -> Result<u8, UnexpectedEnd> {
         if stack_address().abs_diff(self.stack_base) > MAX_STACK_BYTES {
-            return Err(postcard::Error::DeserializeBadEncoding);
+            return Err(UnexpectedEnd);
         }
         self.bytes.pop()
     }
@@ -59,11 +61,11 @@ impl<'de> Flavor<'de> for StackLimited<'de> {
         self.bytes.size_hint()
     }
 
-    fn try_take_n(&mut self, count: usize) -> postcard::Result<&'de [u8]> {
+    fn try_take_n(&mut self, count: usize) -> Result<&'de [u8], UnexpectedEnd> {
         self.bytes.try_take_n(count)
     }
 
-    fn finalize(self) -> postcard::Result<&'de [u8]> {
+    fn finalize(self) -> Result<&'de [u8], !> {
         self.bytes.finalize()
     }
 }
@@ -94,8 +96,8 @@ mod tests {
 
     /// Truncated and padded encodings are rejected, and a huge varint at any offset does not panic.
     fn assert_handles_corruption<M: Serialize + DeserializeOwned>(message: &M) {
-        let bytes = postcard::to_allocvec(message).expect("a message serializes");
-        let huge = postcard::to_allocvec(&u64::MAX).expect("a number serializes");
+        let bytes = postcard::to_vec(message).expect("a message serializes");
+        let huge = postcard::to_vec(&u64::MAX).expect("a number serializes");
         let read = |parts: &[&[u8]]| decode::<M>(&STANDARD.encode(parts.concat()).into());
         assert!(read(&[&bytes, &[0]]).is_none());
         for offset in 0..bytes.len() {

@@ -21,7 +21,7 @@ pub struct Envelope<P: Payload> {
     /// Present once per tick, if the two hosts share a quiesced group.
     pub liveness: Option<LivenessHeartbeat>,
     /// In the order in which they were sent.
-    pub items: SmallVec<[EnvelopeItem<P>; 1]>,
+    pub items: SmallVec<EnvelopeItem<P>, 1>,
 }
 
 /// A message in an envelope, with the group that it concerns.

@@ -282,7 +282,7 @@ impl Registry {
         clusters: impl Iterator<Item = &'a LabMetrics>,
         now: Time,
     ) -> Option<Number> {
-        let clusters: SmallVec<[_; 4]> = clusters.collect();
+        let clusters: SmallVec<_, 4> = clusters.collect();
         self.loaded().find_map(|lab| (lab.aggregate_metric)(keyword, &clusters, now))
     }
 

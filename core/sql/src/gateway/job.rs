@@ -50,7 +50,7 @@ pub struct Job {
     /// The point to which the statement returns if it has to run again.
     start: Option<StatementStart>,
     /// The destination of each outstanding shard request.
-    awaited_shards: SmallVec<[usize; 2]>,
+    awaited_shards: SmallVec<usize, 2>,
     /// The outstanding round cancels or throttles a job, which takes effect without a transaction.
     controls_job: bool,
     /// Checks and cascades still to run, with the next one last.

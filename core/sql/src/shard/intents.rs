@@ -26,7 +26,7 @@ struct Intent {
 }
 
 /// A transaction's writes to one row, oldest first.
-type IntentChain = SmallVec<[Intent; 1]>;
+type IntentChain = SmallVec<Intent, 1>;
 
 /// The last of a transaction's writes to one row that has not been rolled back.
 pub(super) struct LatestWrite<'t> {
@@ -64,7 +64,7 @@ pub(super) struct ShardTxn {
     pub(super) prepared_at: Option<Timestamp>,
     pub(super) last_command: Option<LastCommand>,
     /// The oldest version with which the transaction has locked or written each table.
-    pub(super) leases: SmallVec<[Lease; 2]>,
+    pub(super) leases: SmallVec<Lease, 2>,
     /// The operations that take effect if this step of a job commits.
     pub(super) staged_ops: Vec<SchemaOp>,
     pub(super) hold: Option<Rc<Hold>>,

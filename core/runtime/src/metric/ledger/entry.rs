@@ -31,7 +31,7 @@ pub(super) struct LedgerEntry {
     pub(super) moved_in_epoch: u32,
     pub(super) siblings: SiblingStatus,
     /// At most one copy per node. The usual three need no allocation.
-    pub(super) replicas: SmallVec<[KeyReplica; 3]>,
+    pub(super) replicas: SmallVec<KeyReplica, 3>,
 }
 
 /// The newest version of a key on one node.

@@ -292,7 +292,7 @@ impl Executor<'_> {
         keys: &super::KeyInterner,
         row: &[Value],
     ) -> SqlResult<Option<bool>> {
-        let mut key = smallvec::SmallVec::<[Value; 4]>::new();
+        let mut key = smallvec::SmallVec::<Value, 4>::new();
         for operand in operands {
             key.push(self.evaluate(operand, row)?);
         }
@@ -432,7 +432,7 @@ impl Executor<'_> {
                 Ok(Value::Null)
             }
             _ => {
-                let mut values = smallvec::SmallVec::<[Value; 4]>::new();
+                let mut values = smallvec::SmallVec::<Value, 4>::new();
                 for arg in args {
                     values.push(self.evaluate(arg, row)?);
                 }

@@ -10,7 +10,7 @@ const WORD_BITS: u32 = u64::BITS;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ColumnSet {
     /// Most statements have at most 128 columns, whose bits need no allocation.
-    words: SmallVec<[u64; 2]>,
+    words: SmallVec<u64, 2>,
 }
 
 impl ColumnSet {

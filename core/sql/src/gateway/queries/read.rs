@@ -53,7 +53,7 @@ pub(crate) struct QueryExecution {
     /// Half-open range of the stages awaiting responses.
     pending_stages: Range<usize>,
     /// The outstanding requests, in the order in which their responses will come.
-    outstanding: SmallVec<[StageRequest; 1]>,
+    outstanding: SmallVec<StageRequest, 1>,
     /// Collected only for EXPLAIN ANALYZE.
     pub(crate) stage_stats: Option<Vec<StageStats>>,
     /// The running recursive CTEs, innermost last.

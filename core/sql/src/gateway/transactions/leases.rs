@@ -27,9 +27,9 @@ impl SessionContext<'_> {
     pub(crate) fn lease_tables(
         &mut self,
         requests: &ShardRequests,
-    ) -> SqlResult<SmallVec<[TableUse; 2]>> {
+    ) -> SqlResult<SmallVec<TableUse, 2>> {
         let catalog = Rc::clone(self.statement_catalog());
-        let mut tables: SmallVec<[&Rc<Table>; 2]> = SmallVec::new();
+        let mut tables: SmallVec<&Rc<Table>, 2> = SmallVec::new();
         for routed in requests {
             routed.request.for_each_table(&mut |name| {
                 if let Some(table) =

@@ -73,7 +73,7 @@ pub(crate) struct Transaction {
     /// `snapshot` only during a foreign key action.
     pub(crate) conflict_snapshot: Timestamp,
     /// The version with which the transaction first used each table, in the order of those uses.
-    pub(crate) leases: SmallVec<[Lease; 2]>,
+    pub(crate) leases: SmallVec<Lease, 2>,
     /// The number of `leases` that statements before the running one have taken.
     pub(crate) earlier_leases: usize,
     /// The rows that a READ COMMITTED recheck reads at their latest version (`dml::row_locks`).

@@ -115,7 +115,7 @@ impl VendorHash {
             value: cast(value, key_type, Dialect::Postgres).unwrap_or(Value::Null),
             key_type,
         };
-        let key: SmallVec<[KeyPart; 2]> = key.iter().zip(key_types).map(convert).collect();
+        let key: SmallVec<KeyPart, 2> = key.iter().zip(key_types).map(convert).collect();
         let Some(KeyPart { value: first, key_type: first_type }) = key.first() else { return 0 };
         match self {
             Self::Postgres => {
