@@ -62,10 +62,12 @@ pub use message::{Message, ProgramEvent};
 pub use protocol::{Ending, Json, sanitize};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
-pub static LAB: Registration = Registration::of::<Process>();
+#[cfg(not(test))] // Unit tests would compile the whole lab a second time.
+pub static LAB: shardlab_runtime::lab::Registration =
+    shardlab_runtime::lab::Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;
@@ -74,7 +76,7 @@ impl Lab for Process {
     type Monitor = invariants::ProgramMonitor;
     type Invariant = invariants::ProgramInvariant;
     /// The user supplies the bugs.
-    type Bug = core::convert::Infallible;
+    type Bug = !;
 
     const INFO: &LabInfo = &build::INFO;
     const BUGS: &[BugDoc<Self::Bug>] = &[];

@@ -80,10 +80,12 @@ pub use map::{
 pub use message::{Batch, Message, Request, RingEvent, Timer, Write};
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{BugDoc, Formatters, KeyValueHooks, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, KeyValueHooks, Lab, LabInfo};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
-pub static LAB: Registration = Registration::of::<Process>();
+#[cfg(not(test))] // Unit tests would compile the whole lab a second time.
+pub static LAB: shardlab_runtime::lab::Registration =
+    shardlab_runtime::lab::Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;

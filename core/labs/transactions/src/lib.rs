@@ -84,10 +84,12 @@ pub use shardlab_check::isolation::{DependencyEdge, DependencyKind};
 pub use shardlab_isolation::IsolationLevel;
 pub use spec::Spec;
 
-use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, Registration};
+use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo};
 
 /// This lab's entry for a [`Registry`](shardlab_runtime::lab::Registry).
-pub static LAB: Registration = Registration::of::<Process>();
+#[cfg(not(test))] // Unit tests would compile the whole lab a second time.
+pub static LAB: shardlab_runtime::lab::Registration =
+    shardlab_runtime::lab::Registration::of::<Process>();
 
 impl Lab for Process {
     type Spec = Spec;

@@ -104,8 +104,7 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
         let is_replica = options.contains("replicas") && *node != "c";
         // Try a 2 ms outage and a long one. The long one lasts 900 ms, or forever for a replica.
         for restart_at in [Some(at + 2_000), (!is_replica).then_some(at + 900_000)] {
-            let restart =
-                restart_at.map(|at| format!("at {at}us restart {node}\n")).unwrap_or_default();
+            let restart = restart_at.map_or_default(|at| format!("at {at}us restart {node}\n"));
             let scenario = build_scenario(&format!("at {at}us crash {node}\n{restart}"));
             let mut session = run(LABS, &scenario);
             assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");

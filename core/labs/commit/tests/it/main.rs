@@ -1,11 +1,14 @@
 //! Integration tests of `shardlab-lab-commit`.
 
 mod audits;
+mod closeup;
+mod closeup_evidence;
 mod dslabs;
 mod duplicates;
 mod evidence;
 mod long_runs;
 mod measurement;
+mod sequence;
 mod sweep;
 mod transfers;
 

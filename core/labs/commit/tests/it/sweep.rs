@@ -18,8 +18,8 @@
 //! `fresh-audits` forbids stale balances. `bug NAME` plants a deliberate protocol bug, which an
 //! invariant must then detect.
 //!
-//! `scale::seeds(n, range)` yields `n` seeds of the range in a quick test run, and all in a full
-//! one. A parameter named `extra` holds additional scenario lines.
+//! `scale::seeds(n, range)` yields `n` seeds of the range in a quick test run, and more in longer
+//! ones. A parameter named `extra` holds additional scenario lines.
 
 use shardlab_base::{Rng, Time};
 use shardlab_lab_commit::{Process, inspect};

@@ -13,9 +13,7 @@ fn first_diagnostic(text: &str) -> String {
     let mut session = Session::open(LABS, text);
     while !session.compute(/* max_events */ 100_000) {}
     let first = session.diagnostics().into_iter().next();
-    first
-        .map(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.message))
-        .unwrap_or_default()
+    first.map_or_default(|diagnostic| format!("{}: {}", diagnostic.line, diagnostic.message))
 }
 
 /// The first diagnostic or, failing that, the first warning about the run, such as an incomplete
@@ -23,7 +21,7 @@ fn first_diagnostic(text: &str) -> String {
 fn first_warning(text: &str) -> String {
     let session = shardlab_testkit::run(LABS, text);
     let first = session.diagnostics().into_iter().chain(session.runtime_warnings()).next();
-    first.map(|warning| warning.message).unwrap_or_default()
+    first.map_or_default(|warning| warning.message)
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Integration tests of `shardlab-lab-raft`.
 
 mod clients;
+mod closeup;
 mod diagnostics;
 mod evidence;
 mod faults;

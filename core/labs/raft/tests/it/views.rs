@@ -208,8 +208,7 @@ fn autocomplete_suggests_raft_keywords() {
 #[test]
 fn series_match_final_metrics() {
     let session = run_to_end(CRASH_SCENARIO);
-    let series_values =
-        |name: &str| session.series(name).map(|series| series.values).unwrap_or_default();
+    let series_values = |name: &str| session.series(name).map_or_default(|series| series.values);
     let committed = series_values("committed");
     assert!(committed.windows(2).all(|pair| pair[0] <= pair[1]));
     let metrics = session.final_metrics();

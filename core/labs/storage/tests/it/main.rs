@@ -1,5 +1,6 @@
 //! Integration tests of `shardlab-lab-storage`.
 
+mod closeup;
 mod engines;
 mod evidence;
 mod measurement;
