@@ -15,6 +15,8 @@ fn main() -> std::io::Result<()> {
     if cfg!(feature = "split") {
         println!("cargo::rustc-link-arg-bins=--emit-relocs");
     }
+    // A development build is stripped of its names, but wasm-bindgen still needs this section.
+    println!("cargo::rustc-link-arg=--keep-section=target_features");
     copy_quickjs_for_tests()
 }
 
@@ -22,6 +24,6 @@ fn main() -> std::io::Result<()> {
 /// been built, they get an empty file and skip the scenarios that need it.
 fn copy_quickjs_for_tests() -> std::io::Result<()> {
     println!("cargo::rerun-if-changed={QUICKJS}");
-    let out = std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();
+    let out = std::env::var_os("OUT_DIR").map_or_default(PathBuf::from);
     std::fs::write(out.join("quickjs.wasm"), std::fs::read(QUICKJS).unwrap_or_default())
 }

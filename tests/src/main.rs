@@ -14,6 +14,8 @@ use harness::{animation, bench, compatibility, e2e, previews, screenshots};
 enum Task {
     /// Run end-to-end flows against a built page.
     E2e(e2e::runner::Options),
+    /// List the modules of the end-to-end flows.
+    E2eModules,
     /// Check that the wasm build reproduces test vectors and known verdicts on recorded histories.
     Vectors(e2e::vectors::Options),
     /// Test the built JavaScript package.
@@ -44,6 +46,10 @@ fn main() -> ExitCode {
     shardlab_quickjs::install();
     let passed = match Task::parse() {
         Task::E2e(options) => e2e::runner::run(&options),
+        Task::E2eModules => {
+            e2e::runner::modules().iter().for_each(|module| println!("{module}"));
+            Ok(true)
+        }
         Task::Vectors(options) => e2e::vectors::run(&options),
         Task::Package { dist } => e2e::package::run(&dist),
         Task::Screenshots(options) => screenshots::run(&options).map(|()| true),

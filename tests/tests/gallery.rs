@@ -90,7 +90,7 @@ fn caption_at(name: &str, statement: &str, time: Time) -> String {
     let mut session = Session::open(LABS, &format!("{text}{statement}\n"));
     while !session.compute(10_000) {}
     session.seek(time);
-    session.snapshot().caption.map(|caption| caption.text).unwrap_or_default()
+    session.snapshot().caption.map_or_default(|caption| caption.text)
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Checks the SQL engine against sqllogictest files and against SQLite.
 //!
 //! `Oracle` is SQLite, run through Python. `reply` runs statements that must succeed.
-//! `scale::seeds(n, range)` yields `n` seeds in a quick test run and the whole range in a full one.
+//! `scale::seeds(n, range)` yields `n` seeds in a quick test run and more of the range in longer ones.
 
 use harness::paths;
 use harness::sqlite::{self, Oracle};

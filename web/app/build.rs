@@ -44,12 +44,12 @@ fn main() -> std::io::Result<()> {
              tags: {tags:?}, estimated_seconds: {seconds}, text: {text:?} }},"
         );
     }
-    let out = std::env::var_os("OUT_DIR").map(PathBuf::from).unwrap_or_default();
+    let out = std::env::var_os("OUT_DIR").map_or_default(PathBuf::from);
     std::fs::write(out.join("scenarios.rs"), format!("{headers}];\n"))
 }
 
 /// The rest of the first line that starts with `keyword`.
 fn field<'t>(text: &'t str, keyword: &str) -> &'t str {
     let mut remainders = text.lines().filter_map(|line| line.strip_prefix(keyword));
-    remainders.find(|rest| rest.starts_with([' ', '\t'])).map(str::trim).unwrap_or_default()
+    remainders.find(|rest| rest.starts_with([' ', '\t'])).map_or_default(str::trim)
 }

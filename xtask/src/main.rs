@@ -38,6 +38,12 @@ enum Task {
     Release(release::Step),
     /// Run the CI checks, or every check with --full.
     Test(test::Options),
+    /// Run the native tests with ever more seeds, until one fails or you interrupt it.
+    Soak {
+        /// Passed to `cargo test`, such as `-p shardlab-lab-raft sweep`.
+        #[arg(allow_hyphen_values = true)]
+        args: Vec<String>,
+    },
     /// Run the benchmarks, and write their results into `docs/benchmarks.md`.
     Bench(bench::Options),
     /// Fuzz the readers of untrusted input with cargo-fuzz.
@@ -83,6 +89,7 @@ fn main() -> Result<()> {
         Task::Build { public_url, .. } => build::release_page(public_url.as_deref()).map(drop),
         Task::Release(step) => release::run(step),
         Task::Test(options) => test::run(&options),
+        Task::Soak { args } => test::soak(&args),
         Task::Bench(options) => bench::run(&options),
         Task::Fuzz(options) => fuzz::run(&options),
         Task::Screenshots { args } => task::screenshots(&args),

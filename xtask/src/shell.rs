@@ -41,6 +41,14 @@ pub fn which(program: impl AsRef<Path>) -> Option<PathBuf> {
 pub fn command(program: impl AsRef<OsStr>) -> Command {
     let mut command = Command::new(program);
     command.current_dir(root());
+    // `cargo run` describes this package in the environment. The build script of `ring` watches those
+    // variables, so a build that inherited them would not be shared with one started from a shell.
+    for (name, _) in env::vars_os() {
+        let name = name.to_string_lossy();
+        if name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(&*name);
+        }
+    }
     if let Ok(path) = env::join_paths(search_path()) {
         command.env("PATH", path);
     }

@@ -39,7 +39,7 @@ pub enum Tool {
 impl Tool {
     /// Installs the tool unless a suitable version is in the cache or on `PATH`.
     ///
-    /// Tries conda-forge, then the project's GitHub release, then a language package manager.
+    /// Tries the project's GitHub release, then conda-forge, then a language package manager.
     pub fn ensure_installed(self) -> Result<()> {
         let (package, version) = (self.package(), self.version()?);
         let _lock = lock_cache()?;
@@ -49,7 +49,7 @@ impl Tool {
         eprintln!("Installing {package} {version} into {}", tool_dir().display());
         let prefix = tool_dir().join(format!("{package}-{version}"));
         for install_method in
-            [Self::install_conda, Self::install_release, Self::install_with_cargo_or_npm]
+            [Self::install_release, Self::install_conda, Self::install_with_cargo_or_npm]
         {
             if prefix.exists() {
                 fs::remove_dir_all(&prefix)?;
@@ -88,13 +88,14 @@ impl Tool {
         }
     }
 
+    /// The version to install, which is the latest release.
     fn version(self) -> Result<String> {
         Ok(match self {
-            Self::Trunk => "0.21.14".to_owned(),
-            Self::WasmPack => "0.14.0".to_owned(),
-            Self::WasmOpt => "121".to_owned(),
+            Self::Trunk => "0.22.1".to_owned(),
+            Self::WasmPack => "0.15.2".to_owned(),
+            Self::WasmOpt => "132".to_owned(),
             Self::Geckodriver => "0.37.1".to_owned(),
-            Self::CargoDeny => "0.19.0".to_owned(),
+            Self::CargoDeny => "0.22.3".to_owned(),
             Self::CargoFuzz => "0.13.2".to_owned(),
             Self::WasmBindgen => {
                 let lockfile = shell::read(&root().join("Cargo.lock"))?;
@@ -102,6 +103,18 @@ impl Tool {
                 version.context("wasm-bindgen is not in Cargo.lock")?.to_owned()
             }
         })
+    }
+
+    /// An older version that works too. conda-forge can lag behind a release, and where GitHub is
+    /// unreachable, its build saves minutes of compiling.
+    fn oldest_version(self) -> Option<&'static str> {
+        match self {
+            Self::Trunk => Some("0.21.14"),
+            Self::WasmPack => Some("0.14.0"),
+            Self::WasmOpt => Some("121"),
+            Self::CargoDeny => Some("0.19.0"),
+            Self::WasmBindgen | Self::Geckodriver | Self::CargoFuzz => None,
+        }
     }
 
     fn is_installed(self, version: &str) -> bool {
@@ -112,9 +125,10 @@ impl Tool {
 
     /// Whether the output of `--version` satisfies the pinned version.
     fn accepts(self, reported: &str, pinned: &str) -> bool {
-        let (reported, pinned) = (parse_version(reported), parse_version(pinned));
+        let reported = parse_version(reported);
+        let oldest = parse_version(self.oldest_version().unwrap_or(pinned));
         // The bindings format is unstable, so the program must match the crate exactly.
-        if self == Self::WasmBindgen { reported == pinned } else { reported >= pinned }
+        if self == Self::WasmBindgen { reported == oldest } else { reported >= oldest }
     }
 
     /// The archive in the project's GitHub release; `None` on an unsupported platform.
@@ -163,7 +177,9 @@ impl Tool {
         ensure!(!matches!(self, Self::WasmBindgen | Self::CargoFuzz), "conda-forge: not packaged");
         let mut create = command(which("micromamba").context("conda-forge: needs micromamba")?);
         create.args(["create", "--yes", "--override-channels", "--channel", "conda-forge"]);
-        stdout(create.arg("--prefix").arg(prefix).arg(format!("{}={version}", self.package())))?;
+        let oldest = self.oldest_version().unwrap_or(version);
+        let versions = format!("{}>={oldest},<={version}", self.package());
+        stdout(create.arg("--prefix").arg(prefix).arg(versions))?;
         Ok(prefix.join("bin"))
     }
 
@@ -179,10 +195,9 @@ impl Tool {
                 npm_install(&format!("binaryen@{version}"), prefix)?;
                 return Ok(prefix.join("node_modules/.bin"));
             }
-            Self::Trunk => "--locked --no-default-features --features rustls",
-            Self::WasmPack | Self::Geckodriver | Self::CargoDeny | Self::CargoFuzz => "--locked",
-            // Not `--locked`: the published lockfile names yanked crates. The default feature is
-            // TLS for remote WebDriver servers, which is slow to compile.
+            Self::Trunk => "--no-default-features --features rustls",
+            Self::WasmPack | Self::Geckodriver | Self::CargoDeny | Self::CargoFuzz => "",
+            // The default feature is TLS for remote WebDriver servers, which is slow to compile.
             Self::WasmBindgen => "--no-default-features",
         };
         eprintln!("  compiling from source; this takes a few minutes, once");
@@ -231,7 +246,7 @@ impl NpmPackage {
     /// Checks the JavaScript package's type declarations.
     pub const TYPESCRIPT: Self = Self("typescript@7.1.2");
     /// Bundles the JavaScript package as a user would.
-    pub const VITE: Self = Self("vite@8.4.5");
+    pub const VITE: Self = Self("vite@8.4.6");
 
     /// Installs the package if necessary and returns its `node_modules` directory.
     pub fn ensure_installed(self) -> Result<PathBuf> {
@@ -300,7 +315,7 @@ fn parse_version(text: &str) -> Option<Vec<u32>> {
 fn locked_version<'a>(lockfile: &'a str, package: &str) -> Option<&'a str> {
     let name = format!("name = \"{package}\"");
     let line = lockfile.lines().skip_while(|line| *line != name).nth(1)?;
-    line.strip_prefix("version = \"")?.strip_suffix('"')
+    line.strip_circumfix("version = \"", '"')
 }
 
 #[cfg(test)]

@@ -68,7 +68,7 @@ fn looks_like_secret(literal: &str) -> bool {
 fn decode_bytea(value: &str) -> Option<String> {
     let pairs = value.strip_prefix("\\x")?.as_bytes().chunks(2);
     let bytes = pairs.map(|pair| u8::from_str_radix(str::from_utf8(pair).ok()?, 16).ok());
-    Some(String::from_utf8_lossy(&bytes.collect::<Option<Vec<u8>>>()?).into_owned())
+    Some(String::from_utf8_lossy_owned(bytes.collect::<Option<Vec<u8>>>()?))
 }
 
 /// Skips the start of `SELECT a, t.b FROM …`, provided that the list has nothing but names.

@@ -109,7 +109,7 @@ fn to_csv(text: &str, options: &CopyOptions) -> SqlResult<String> {
         return Ok(text.into());
     }
     let null = options.null.as_deref().unwrap_or("\\N").as_bytes();
-    let lines = split_unescaped(text.strip_suffix('\n').unwrap_or(text).as_bytes(), b'\n');
+    let lines = split_unescaped(text.trim_suffix('\n').as_bytes(), b'\n');
     let records = lines.map(|line| {
         let line = split_unescaped(line, b'\r').next().unwrap_or(line);
         let values = split_unescaped(line, options.delimiter.unwrap_or(b'\t')).map(|field| {

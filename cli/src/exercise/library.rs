@@ -114,7 +114,7 @@ pub fn read_dir(dir: &Path) -> Result<Files, ExerciseError> {
     std::fs::read_dir(dir).map_err(fs::read_error(dir))?;
     let mut files = Files::new();
     for path in fs::expand_dirs(&[dir], &["md", "js"])? {
-        files.insert(key(path.strip_prefix(dir).unwrap_or(&path)), fs::read(&path)?);
+        files.insert(key(path.trim_prefix(dir)), fs::read(&path)?);
     }
     Ok(files)
 }

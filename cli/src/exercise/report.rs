@@ -89,7 +89,7 @@ impl Report<'_> {
     /// Opens the failing run at the offending event. `None` if there is no run to look at.
     fn link(&self, failure: &Failure) -> Option<String> {
         let has_run = failure.kind != FailureKind::SyntaxError;
-        let at = failure.at.map(|at| format!("&at={}", at.0)).unwrap_or_default();
+        let at = failure.at.map_or_default(|at| format!("&at={}", at.0));
         has_run.then(|| format!("{}#{}{at}", self.base_url, encode_link(&failure.scenario)))
     }
 

@@ -247,7 +247,7 @@ impl<'a> Cluster<'a> {
         // The node's problem matters more than a failure to kill it, which `Drop` tries again.
         let _ = self.signal(name, Supervisor::kill);
         let node = self.node(name);
-        let lines = node.process.take().map(|process| process.stderr_tail()).unwrap_or_default();
+        let lines = node.process.take().map_or_default(|process| process.stderr_tail());
         let stderr = if lines.is_empty() {
             String::new()
         } else {

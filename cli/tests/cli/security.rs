@@ -14,7 +14,7 @@ use crate::CliRun;
 fn shardlab(directory: &Path, args: &str) -> CliRun {
     let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     let output = command.args(args.split(' ')).current_dir(directory).output().unwrap();
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let printed = String::from_utf8_lossy_owned([output.stdout, output.stderr].concat());
     CliRun { code: output.status.code(), printed }
 }
 

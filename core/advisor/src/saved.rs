@@ -77,5 +77,5 @@ fn check_placement(
         ("cannot have a key", key.is_empty())
     };
     let placement = placement.keyword();
-    is_consistent.then_some(()).ok_or_else(|| format!("the {placement} table `{table}` {problem}"))
+    is_consistent.ok_or_else(|| format!("the {placement} table `{table}` {problem}"))
 }

@@ -60,8 +60,8 @@ pub fn encode(id: u128) -> String {
 /// Accepts the hyphenated, plain, braced and URN forms.
 #[must_use]
 pub fn parse(text: &str) -> Option<u128> {
-    let text = text.strip_prefix("urn:uuid:").unwrap_or(text);
-    let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
+    let text = text.trim_prefix("urn:uuid:");
+    let text = text.strip_circumfix('{', '}').unwrap_or(text);
     let is_hyphenated = match text.len() {
         PLAIN_LEN => false,
         HYPHENATED_LEN => true,

@@ -98,6 +98,6 @@ impl AccessLog {
     }
 
     pub(super) fn take(&mut self) -> Vec<Access> {
-        self.accesses.as_mut().map(core::mem::take).unwrap_or_default()
+        self.accesses.as_mut().map_or_default(core::mem::take)
     }
 }

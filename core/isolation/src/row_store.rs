@@ -119,8 +119,8 @@ impl RowStore {
         let ids = &self.pages.get(page)?.ids;
         // Count the blocks of `STRIDE` keys that lie below `key`, then the smaller keys in the next
         // block. This beats a binary search, in which each memory load must wait for the previous.
-        let start =
-            STRIDE * ids.chunks_exact(STRIDE).filter(|chunk| chunk[STRIDE - 1].key < key).count();
+        let (chunks, _) = ids.as_chunks::<STRIDE>();
+        let start = STRIDE * chunks.iter().filter(|chunk| chunk[STRIDE - 1].key < key).count();
         let slot = start + ids[start..].iter().take(STRIDE).filter(|id| id.key < key).count();
         (ids.get(slot)?.key == key).then_some(RowPosition { page, slot })
     }

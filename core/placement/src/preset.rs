@@ -46,8 +46,8 @@ pub fn ketama_points(servers: &[KetamaServer<'_>]) -> Vec<KetamaPoint> {
         let digests = (f64::from(share) * KETAMA_DIGESTS_PER_SERVER * servers.len() as f64) as f32;
         for digest in 0..digests as u32 {
             let bytes = md5(format!("{address}-{digest}").as_bytes());
-            for chunk in bytes.chunks_exact(4) {
-                let position = u32::from_le_bytes([chunk[0], chunk[1], chunk[2], chunk[3]]);
+            for chunk in bytes.as_chunks::<4>().0 {
+                let position = u32::from_le_bytes(*chunk);
                 points.push(KetamaPoint { position, server });
             }
         }

@@ -283,7 +283,7 @@ impl Ring {
     fn rebuild_index(&mut self) {
         let len = self.entries.len();
         // With two to four buckets per point, most lookups need no scan.
-        let len_bits = usize::BITS - len.leading_zeros();
+        let len_bits = len.bit_width();
         let bits = (len_bits + 1).clamp(self.min_index_bits, MAX_INDEX_BITS);
         self.shift = 64 - bits;
         self.index = Vec::with_capacity(1 << bits);

@@ -70,7 +70,8 @@ impl<K, V> Default for CowTree<K, V> {
 /// answer is 9, for example, it tests the items 3, 7 and 11, and then 8 and 9.
 #[inline]
 fn count_preceding<T>(items: &[T], precedes: impl Fn(&T) -> bool) -> usize {
-    let stride_ends = items.chunks_exact(SEARCH_STRIDE).map(|stride| &stride[SEARCH_STRIDE - 1]);
+    let (strides, _) = items.as_chunks::<SEARCH_STRIDE>();
+    let stride_ends = strides.iter().map(|stride| &stride[SEARCH_STRIDE - 1]);
     let skipped = SEARCH_STRIDE * stride_ends.take_while(|item| precedes(item)).count();
     let candidates = items[skipped..].iter().take(SEARCH_STRIDE - 1);
     skipped + candidates.take_while(|item| precedes(item)).count()

@@ -196,7 +196,7 @@ pub(crate) fn first_row(rows: &[Row]) -> Step<&Row> {
 
 /// The value of a column as text; empty if the row is too short.
 pub(crate) fn text(row: &[Value], column: usize) -> String {
-    row.get(column).map(|value| value.to_text(Dialect::Postgres)).unwrap_or_default()
+    row.get(column).map_or_default(|value| value.to_text(Dialect::Postgres))
 }
 
 pub(crate) fn integer<T: core::str::FromStr>(row: &[Value], column: usize) -> Step<T> {

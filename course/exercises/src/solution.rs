@@ -54,7 +54,7 @@ impl Solution {
     fn add_line(&mut self, line: &str, is_marked: bool) {
         let (indentation, code) = line.split_at(line.len() - line.trim_start().len());
         if let Some(code) = code.strip_prefix(STARTER_PREFIX) {
-            let line = format!("{indentation}{}", code.strip_prefix(' ').unwrap_or(code));
+            let line = format!("{indentation}{}", code.trim_prefix(' '));
             self.starter.extend([line.trim_end(), "\n"]);
             return;
         }

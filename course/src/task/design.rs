@@ -168,7 +168,7 @@ impl DesignControl {
     fn placeholders(&self, design: &Design) -> BTreeMap<&str, String> {
         let size = &design.size;
         let count = |resource| size.get(resource).unwrap_or(0);
-        let timing = self.parts_at.as_ref().map(|time| format!("at {time} ")).unwrap_or_default();
+        let timing = self.parts_at.as_ref().map_or_default(|time| format!("at {time} "));
         let further_gateways = names("gateway", 2..=count(Resource::Gateways));
         let join_times = self.joins_at.iter().take(count(Resource::Joins) as usize);
         let joins = join_times

@@ -96,7 +96,7 @@ impl EstimateControl {
         let compact = |text: &str| text.to_lowercase().replace([',', '_', ' '], "");
         let unit = ScaledUnit::new(&self.unit);
         let text = compact(text);
-        let text = text.strip_suffix(&compact(unit.noun)).unwrap_or(&text);
+        let text = text.trim_suffix(&compact(unit.noun));
         let split = |(suffix, multiplier)| Some((text.strip_suffix(suffix)?, multiplier));
         // A number without a suffix is already in the unit.
         let (digits, multiplier) =

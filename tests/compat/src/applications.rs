@@ -80,7 +80,7 @@ fn read_statements(path: &Path) -> Result<Vec<Statement>> {
     let mut statements = Vec::new();
     csv::read(&read(path)?, &mut |record| {
         let [calls, query, example] = [0, 1, 2].map(|index| {
-            record.get(index).map(|value| value.to_text(Dialect::Postgres)).unwrap_or_default()
+            record.get(index).map_or_default(|value| value.to_text(Dialect::Postgres))
         });
         let example = if example.is_empty() { query.clone() } else { example };
         statements.extend(calls.parse().map(|calls| Statement { calls, query, example }));

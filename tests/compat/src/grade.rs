@@ -97,7 +97,7 @@ fn describe(answer: &Answer, other: &Answer) -> String {
         Ok(result) => result,
         Err(failure) => return format!("{} {}", failure.code, failure.message),
     };
-    let other = other.as_ref().map(sorted).unwrap_or_default();
+    let other = other.as_ref().map_or_default(sorted);
     let row = sorted(result).into_iter().find(|row| other.binary_search(row).is_err());
     let cells: Vec<_> =
         row.into_iter().flatten().map(|cell| cell.as_deref().unwrap_or("NULL")).collect();

@@ -75,7 +75,7 @@ fn count_pdf_pages(pdf: &[u8]) -> usize {
         at += found + b"stream".len();
         let compressed = pdf[at..].strip_prefix(b"\r").unwrap_or(&pdf[at..]);
         let mut content = String::new();
-        let compressed = compressed.strip_prefix(b"\n").unwrap_or(compressed);
+        let compressed = compressed.trim_prefix(b"\n");
         if ZlibDecoder::new(compressed).read_to_string(&mut content).is_ok() {
             text.push_str(&content);
         }

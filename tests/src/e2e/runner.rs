@@ -1,9 +1,10 @@
-//! Runs end-to-end flows, with one thread per browser.
+//! Runs end-to-end flows, with one thread per browser window.
 //!
 //! A flow is a named test that drives the page as a user would.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use serde_json::json;
@@ -17,6 +18,8 @@ use crate::webdriver::{Engine, Window};
 
 /// Total retries allowed across all flows. A flow is retried once, and only if the browser hung.
 const MAX_RETRIES: u64 = 3;
+/// A page keeps only one core busy, so a single browser engine gets this many windows.
+const MIN_WINDOWS: usize = 2;
 /// A browser that runs timers but renders no frame for this long has hung.
 const FRAME_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -34,9 +37,21 @@ pub struct Options {
     /// Run only flows whose name contains this text. Repeatable.
     #[arg(long, default_value = "")]
     only: Vec<String>,
+    /// Run only the flows of this module.
+    #[arg(long)]
+    module: Option<String>,
     /// Throttle Chromium's CPU by this factor.
     #[arg(long, default_value_t = 1)]
     slower: u32,
+}
+
+/// The modules that contain flows.
+pub fn modules() -> BTreeSet<&'static str> {
+    MAIN_FLOWS.iter().chain(OTHER_FLOWS).map(|(name, _)| module_of(name)).collect()
+}
+
+fn module_of(flow_name: &str) -> &str {
+    flow_name.split_once("::").map_or(flow_name, |(module, _)| module)
 }
 
 /// Returns whether all selected flows passed.
@@ -48,21 +63,41 @@ pub fn run(options: &Options) -> Result<bool, String> {
         .iter()
         .chain(if options.main { &[] } else { OTHER_FLOWS })
         .filter(|(name, _)| options.only.iter().any(|text| name.contains(text)))
+        .filter(|(name, _)| options.module.as_ref().is_none_or(|module| module == module_of(name)))
         .partition(|(name, _)| *name == EXCLUSIVE_FLOW);
     if exclusive.is_empty() && concurrent.is_empty() {
         return Err(format!("no flow matches {:?}", options.only));
     }
     let runner = Runner { options, report: Report::default(), retries: AtomicU64::new(0) };
+    let queues =
+        Vec::from_iter(options.engine.iter().map(|engine| Queue::new(*engine, &concurrent)));
     std::thread::scope(|scope| {
-        for engine in &options.engine {
-            scope.spawn(|| runner.run_flows(*engine, &concurrent));
+        for queue in queues.iter().cycle().take(queues.len().max(MIN_WINDOWS)) {
+            scope.spawn(|| runner.run_flows(queue));
         }
     });
     // The exclusive flow counts frames, so no other browser may run at the same time.
     for engine in &options.engine {
-        runner.run_flows(*engine, &exclusive);
+        runner.run_flows(&Queue::new(*engine, &exclusive));
     }
     Ok(runner.report.finish())
+}
+
+/// The flows that remain for one browser engine. Several windows can take flows from one queue.
+struct Queue<'a> {
+    engine: Engine,
+    flows: &'a [Flow],
+    next_index: AtomicUsize,
+}
+
+impl<'a> Queue<'a> {
+    fn new(engine: Engine, flows: &'a [Flow]) -> Self {
+        Self { engine, flows, next_index: AtomicUsize::new(0) }
+    }
+
+    fn pop(&self) -> Option<Flow> {
+        self.flows.get(self.next_index.fetch_add(1, Ordering::Relaxed)).copied()
+    }
 }
 
 /// A browser window, and the server from which it loads the page.
@@ -78,9 +113,10 @@ struct Runner<'a> {
 }
 
 impl Runner<'_> {
-    fn run_flows(&self, engine: Engine, flows: &[Flow]) {
+    fn run_flows(&self, queue: &Queue<'_>) {
+        let engine = queue.engine;
         let mut reusable_window_and_server = None;
-        for &(name, flow) in flows {
+        while let Some((name, flow)) = queue.pop() {
             let name = format!("{}: {name}", engine.name());
             self.report.skippable_test(&name, || {
                 let mut retried = false;

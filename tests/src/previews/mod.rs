@@ -68,7 +68,7 @@ impl Scenario {
         if record["trace"] != *trace_hash {
             return Err(format!(
                 "{name}: the page's trace hash is {}, expected {trace_hash:?}; update the gallery \
-                 snapshots first: INSTA_UPDATE=always cargo test --workspace verdicts_and_traces",
+                 snapshots first: INSTA_UPDATE=always cargo test verdicts_and_traces",
                 record["trace"]
             ));
         }
@@ -110,7 +110,7 @@ fn cards() -> Result<BTreeMap<PathBuf, Vec<Scenario>>, String> {
         .map(|file| (file, Vec::new()))
         .collect();
     for source in paths::files(&root.join("static/scenarios")) {
-        let (name, lab) = (stem(&source), source.parent().map(stem).unwrap_or_default());
+        let (name, lab) = (stem(&source), source.parent().map_or_default(stem));
         let trace_hash = pinned_trace_hash(&lab, &name).unwrap_or_default();
         let scenario = Scenario { name, text: paths::read(&source)?, trace_hash };
         files.entry(root.join(format!("static/previews/{lab}.jsonl"))).or_default().push(scenario);

@@ -43,8 +43,9 @@ mod tests {
     use miniz_oxide::inflate::decompress_to_vec;
     use rawzip::ZipArchive;
     use std::io::Read;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn archive_reads_back_with_executable_scripts() {
         let expected = [
             ("migrate.sh", "#!/usr/bin/env bash\necho done\n", 0o755),

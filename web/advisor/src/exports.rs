@@ -52,7 +52,7 @@ fn row(state: State, files: Memo<Vec<ExportFile>>, name: String) -> AnyView {
     let text = Memo::new(move |_| {
         let files = files.read();
         let file = files.iter().find(|file| file.name == name.get_value());
-        file.map(|file| file.text.clone()).unwrap_or_default()
+        file.map_or_default(|file| file.text.clone())
     });
     let is_open = RwSignal::new(false);
     let download =

@@ -143,8 +143,7 @@ fn effect_of_change(state: State) -> Option<String> {
 
 fn number_field(state: State, field: NumberField) -> AnyView {
     let NumberField { label, hint, role, placeholder, min, max, step, get, set } = field;
-    let text =
-        move || get(&state.options.read()).map(|value| value.to_string()).unwrap_or_default();
+    let text = move || get(&state.options.read()).map_or_default(|value| value.to_string());
     let on_change = move |event: Event| {
         let input = event_target::<HtmlInputElement>(&event);
         // If the value is invalid, the browser says why beside the field.

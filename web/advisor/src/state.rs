@@ -148,7 +148,7 @@ impl State {
 
     /// Reads the answer, or returns a default if there is none yet.
     pub(crate) fn with_answer<T: Default>(self, read: impl FnOnce(&Answer) -> T) -> T {
-        self.answer.read().as_ref().map(read).unwrap_or_default()
+        self.answer.read().as_ref().map_or_default(read)
     }
 
     /// The cheapest source of the input; `None` if there is nothing to read.

@@ -145,8 +145,9 @@ impl Autosave {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn decodes_only_intact_entries() {
         let value = "7\nMine\nraft 3 nodes\nend 1s\n";
         assert_eq!(SavedScenario::decode("key", value).unwrap().encode(), value);
@@ -155,7 +156,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn repeated_titles_are_numbered() {
         let saved =
             ["7\nRaft\n", "8\nRaft 2\n"].map(|value| SavedScenario::decode("key", value).unwrap());

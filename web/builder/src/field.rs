@@ -128,7 +128,7 @@ impl Field {
 
 /// The singular by which the controls know a noun. The language accepts `copies` for `replicas`.
 fn singular(noun: &str) -> &str {
-    if noun == "copies" { "replica" } else { noun.strip_suffix('s').unwrap_or(noun) }
+    if noun == "copies" { "replica" } else { noun.trim_suffix('s') }
 }
 
 /// Joins a number and a singular noun, as in `1 node` or `3 nodes`.

@@ -264,7 +264,7 @@ impl Past {
     pub fn statement(&self, text: &str, id: SectionId, change: Change<'_>) -> Option<String> {
         let Change::Set { label, value } = change else { return None };
         let start = find(text, id).ok()?;
-        let scope = start.name().map(|name| format!("{}: ", name.raw)).unwrap_or_default();
+        let scope = start.name().map_or_default(|name| format!("{}: ", name.raw));
         if label == RATE_LABEL {
             let rate = if value.is_empty() { "off" } else { value };
             return Some(format!("{scope}change-rate {rate}"));
@@ -303,7 +303,7 @@ impl Past {
         if id.kind == Kind::Workload {
             return Some(format!("{}change-workload {option}", subject(&start)));
         }
-        let scope = cluster(&start).map(|name| format!(", on {name}")).unwrap_or_default();
+        let scope = cluster(&start).map_or_default(|name| format!(", on {name}"));
         Some(format!("change-traffic {}: {option}{scope}", target(&start).name))
     }
 
@@ -427,7 +427,7 @@ pub(crate) fn cluster<'t>(statement: &Statement<'t>) -> Option<&'t str> {
 
 /// The prefix, such as `a: `, that restricts a new statement to the same cluster.
 fn subject(statement: &Statement<'_>) -> String {
-    cluster(statement).map(|name| format!("{name}: ")).unwrap_or_default()
+    cluster(statement).map_or_default(|name| format!("{name}: "))
 }
 
 #[cfg(test)]

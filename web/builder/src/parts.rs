@@ -92,7 +92,7 @@ pub fn read(text: &str, keywords: &[&str]) -> Vec<Part> {
     let part = |statement: Statement<'_>| Part {
         keyword: statement.keyword().raw.to_owned(),
         detail: join(statement.prefix()).replace(" :", ""),
-        name: statement.options().next().map(join).unwrap_or_default(),
+        name: statement.options().next().map_or_default(join),
         options: statement.options().skip(1).map(option).collect(),
     };
     find(text, keywords).map(part).collect()
@@ -124,7 +124,7 @@ pub fn change(
             replace_or_append(option_at(position), single_line(option)?)
         }
         PartChange::RemoveOption(position) => {
-            option_at(position).map(|option| statement.remove(text, option)).unwrap_or_default()
+            option_at(position).map_or_default(|option| statement.remove(text, option))
         }
         PartChange::InsertAfter(position, option) => {
             let new = format!("{OPTION_SEPARATOR}{}", single_line(option)?);

@@ -205,7 +205,7 @@ pub fn format_value(value: f64, unit: &str) -> String {
 fn singular(plural: &str) -> String {
     match plural.strip_suffix("ies") {
         Some(stem) => format!("{stem}y"),
-        None => plural.strip_suffix('s').unwrap_or(plural).to_owned(),
+        None => plural.trim_suffix('s').to_owned(),
     }
 }
 

@@ -2,7 +2,6 @@
 //!
 //! Web workers, the service worker and the Content-Security-Policy need Trunk's output, so the
 //! end-to-end tests in `tests/src/e2e` cover them.
-#![cfg(target_arch = "wasm32")]
 
 mod app;
 mod executor;

@@ -114,7 +114,7 @@ pub(crate) async fn expect_text(selector: &str, expected: &str) {
 /// The scenario in the editor; empty until the editor has rendered.
 pub(crate) fn scenario() -> String {
     let editor = query_all(".editor-field").pop();
-    editor.map(|editor| editor.unchecked_into::<HtmlTextAreaElement>().value()).unwrap_or_default()
+    editor.map_or_default(|editor| editor.unchecked_into::<HtmlTextAreaElement>().value())
 }
 
 pub(crate) async fn expect_scenario(expected: &str) {

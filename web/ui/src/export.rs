@@ -311,8 +311,9 @@ pub fn copy_to_clipboard(text: &str, on_done: impl FnOnce(bool) + 'static) {
 #[cfg(test)]
 mod tests {
     use super::is_inlined;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn hidden_elements_stay_hidden() {
         assert!(is_inlined("display", "none"));
         assert!(!is_inlined("transform", "none"));

@@ -139,8 +139,9 @@ pub fn absolute(state: &UrlState) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn fragment_round_trips() {
         let state = UrlState {
             encoded_scenario: "1.abc-_".to_owned(),
@@ -153,7 +154,7 @@ mod tests {
         assert_eq!(UrlState::parse(&state.to_fragment(), ""), state);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn selected_names_may_contain_separators_and_accents() {
         let selection = vec![SelectedItem::Node("a+b&c~é.n1".to_owned())];
         let state = UrlState { selection, ..UrlState::default() };
@@ -162,7 +163,7 @@ mod tests {
         assert_eq!(UrlState::parse(&state.to_fragment(), ""), state);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn parses_gallery_link() {
         let state = UrlState::parse(&format!("{}&view=history", gallery_fragment("one-order")), "");
         assert_eq!(gallery_name(&state.encoded_scenario), Some("one-order"));
@@ -170,7 +171,7 @@ mod tests {
         assert_eq!(gallery_name("1.abc"), None);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn missing_or_invalid_url_parameters_use_defaults() {
         assert_eq!(UrlState::parse("", ""), UrlState::default());
         assert!(UrlState::parse("#", "?embed=1").embed);

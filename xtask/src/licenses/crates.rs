@@ -77,7 +77,7 @@ impl Crate {
         let mut texts = Vec::new();
         for file in shell::files(&self.dir)? {
             if is_license_file(file.strip_prefix(&self.dir)?) {
-                texts.push(String::from_utf8_lossy(&shell::read_bytes(&file)?).into_owned());
+                texts.push(String::from_utf8_lossy_owned(shell::read_bytes(&file)?));
             }
         }
         if texts.is_empty() { self.standard_texts() } else { Ok(texts) }

@@ -22,14 +22,13 @@
 //! `core/labs/program/src/sandbox/guest.rs` describes the result from its user's side.
 
 use std::collections::VecDeque;
-use std::convert::Infallible;
 
 use anyhow::{Context, Result, bail, ensure};
 use wasm_encoder::reencode::{Error, Reencode, utils};
 use wasm_encoder::{
     BlockType, CodeSection, ConstExpr, ExportKind, ExportSection, Function, FunctionSection,
-    GlobalSection, GlobalType, ImportSection, InstructionSink, MemArg, MemoryType, Module,
-    TypeSection, ValType,
+    GlobalSection, GlobalType, ImportSection, InstructionSink, MemArg, MemArgTarget, MemoryType,
+    Module, TypeSection, ValType,
 };
 use wasmparser::{Export, Import, Operator, Parser, Payload, TypeRef};
 
@@ -56,8 +55,9 @@ const STACK_BYTES: i32 = 1 << 20;
 /// WASI's error number for a function that is not implemented.
 const NOT_IMPLEMENTED: i32 = 52;
 
-const WORD: MemArg = MemArg { offset: 0, align: 2, memory_index: 0 };
-const DOUBLE_WORD: MemArg = MemArg { offset: 0, align: 3, memory_index: 0 };
+const WORD: MemArg =
+    MemArg { offset: 0, align: 2, target: MemArgTarget::Memory(0), ordering: None };
+const DOUBLE_WORD: MemArg = MemArg { align: 3, ..WORD };
 
 /// Returns `module` with the limits, and without imports.
 pub fn add_limits(module: &[u8]) -> Result<Vec<u8>> {
@@ -286,7 +286,7 @@ fn makes_calls(body: &wasmparser::FunctionBody<'_>) -> wasmparser::Result<bool> 
 }
 
 impl Reencode for Rewriter {
-    type Error = Infallible;
+    type Error = !;
 
     fn parse_type_section(
         &mut self,

@@ -10,6 +10,7 @@ pub(crate) mod fuzz;
 pub(crate) mod post_build;
 pub(crate) mod release;
 pub(crate) mod test;
+mod workspace;
 
 use std::path::PathBuf;
 use std::process::Command;
@@ -23,13 +24,13 @@ use xtask::{editor, quickjs};
 
 const WASM_TARGET: &str = "wasm32-unknown-unknown";
 /// This target has no `std`, so any dependency on it fails to compile.
-const NO_STD_TARGET: &str = "wasm32v1-none";
+const NO_STD_TARGET: &str = "x86_64-unknown-none";
 
 /// Builds `harness`, and returns a command that runs one of its subcommands.
 fn harness(subcommand: &str) -> Result<Command> {
-    // `--workspace --examples` resolves features as `cargo test --workspace` does, including
+    // With `--examples`, Cargo resolves features as `cargo test` does, including those of
     // dev-dependencies, so both share one build of the simulator.
-    run(&mut cargo("build --workspace --examples --bin harness"))?;
+    run(&mut cargo("build --examples --bin harness"))?;
     let mut harness = command(target_dir().join("debug/harness"));
     harness.arg(subcommand).current_dir(std::env::current_dir()?);
     Ok(harness)
@@ -37,7 +38,7 @@ fn harness(subcommand: &str) -> Result<Command> {
 
 /// The command-line spelling of an enum value.
 fn value_name(value: &impl ValueEnum) -> String {
-    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    value.to_possible_value().map_or_default(|value| value.get_name().to_owned())
 }
 
 /// Passes the arguments to `harness screenshots`, building the page first unless they name one.

@@ -42,7 +42,7 @@ impl Package {
              --bin-dir DIR/bin",
             self.programs.join(" and "),
             bin_dir.map_or("PATH or CONDA_PREFIX".into(), Path::to_string_lossy),
-            self.debian.map(|package| format!("`apt install {package}`, or ")).unwrap_or_default(),
+            self.debian.map_or_default(|package| format!("`apt install {package}`, or ")),
             self.conda,
         )
     }

@@ -118,7 +118,7 @@ impl Process {
         let mut bytes = Vec::new();
         log.rewind()?;
         log.read_to_end(&mut bytes)?;
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
+        Ok(String::from_utf8_lossy_owned(bytes))
     }
 
     /// An error that ends with the last lines of the process's output.

@@ -253,7 +253,7 @@ impl<S: Service> MaelstromNode<S> {
                 "already initialized",
             );
         }
-        let names = body["node_ids"].as_array().map(Vec::as_slice).unwrap_or_default();
+        let names = body["node_ids"].as_array().map_or_default(Vec::as_slice);
         self.node_names =
             names.iter().filter_map(|name| name.as_str().map(str::to_owned)).collect();
         self.name = body["node_id"].as_str().unwrap_or_default().to_owned();

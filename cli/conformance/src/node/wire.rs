@@ -14,8 +14,8 @@ use serde_json::Value as Json;
 pub(super) fn encode(message: &impl Serialize) -> Json {
     // Message types have a summary variant that stands in for large messages in simulator traces.
     // That variant cannot be serialized, but it is never sent either.
-    let bytes = postcard::to_vec(message)
-        .expect("only the message summaries in traces fail to serialize");
+    let bytes =
+        postcard::to_vec(message).expect("only the message summaries in traces fail to serialize");
     STANDARD.encode(bytes).into()
 }
 

@@ -38,7 +38,7 @@ fn is_impossible(token: &Token<'_>) -> bool {
 
 /// The text of `'…'` or `N'…'` from its opening quote. Only these forms depend on the setting.
 fn plain_string<'t>(token: &Token<'t>) -> Option<&'t str> {
-    let text = token.text.strip_prefix(['n', 'N']).unwrap_or(token.text);
+    let text = token.text.trim_prefix(['n', 'N']);
     text.starts_with('\'').then_some(text)
 }
 

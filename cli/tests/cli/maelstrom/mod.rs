@@ -21,7 +21,7 @@ fn maelstrom_in(directory: &Path, arguments: &str) -> Command {
 /// Runs `shardlab maelstrom`. The result has its standard output, followed by its standard error.
 fn run_in(directory: &Path, arguments: &str) -> CliRun {
     let output = maelstrom_in(directory, arguments).output().expect("the binary starts");
-    let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    let printed = String::from_utf8_lossy_owned([output.stdout, output.stderr].concat());
     CliRun { code: output.status.code(), printed }
 }
 

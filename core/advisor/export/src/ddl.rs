@@ -128,7 +128,7 @@ pub(crate) fn create_index(table: &PlannedTable, index: &Index, mode: &str) -> O
     let (name, table) = (identifier(&index.name), identifier(&table.name));
     let key = index.expression.clone().unwrap_or_else(|| identifiers(&index.columns));
     let predicate =
-        index.predicate.as_ref().map(|condition| format!(" WHERE {condition}")).unwrap_or_default();
+        index.predicate.as_ref().map_or_default(|condition| format!(" WHERE {condition}"));
     Some(format!("CREATE {unique}INDEX {mode}{name} ON {table}{method} ({key}){predicate}"))
 }
 
@@ -194,7 +194,7 @@ fn furthest_value(table: &str, column: &str, progression: Progression) -> String
     if increment != 1 {
         value = format!("{start} + ({value} - {start}) / {increment} * {increment}");
     }
-    let filter = end.map(|end| format!(" WHERE {column} {comparison} {end}")).unwrap_or_default();
+    let filter = end.map_or_default(|end| format!(" WHERE {column} {comparison} {end}"));
     format!("SELECT {value} FROM {}{filter}", identifier(table))
 }
 

@@ -43,7 +43,7 @@ impl RoutedDesign {
             let is_same = |exported: &&Relation| {
                 exported.parent == declared.parent && exported.columns.ends_with(&declared.columns)
             };
-            kept[table].iter().find(is_same).map(Actions::of).unwrap_or_default()
+            kept[table].iter().find(is_same).map_or_default(Actions::of)
         });
         Ok(Self { schema, layouts, target })
     }

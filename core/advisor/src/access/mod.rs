@@ -42,7 +42,7 @@ impl Analysis {
             return Ok(());
         }
         let first_error = self.shapes.iter().find_map(|shape| shape.as_ref().err());
-        let reason = first_error.map(|error| format!(" ({error})")).unwrap_or_default();
+        let reason = first_error.map_or_default(|error| format!(" ({error})"));
         Err(format!(
             "no statement of the workload matches a table of the schema{reason}; \
              check that the files come from the same database"

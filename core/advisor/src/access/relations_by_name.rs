@@ -141,7 +141,7 @@ impl<'a> Names<'a> {
 
     /// The columns of the table's main key; empty if it has no unique key.
     fn main_key(&self, table: usize) -> &[usize] {
-        self.keys[table].first().map(Vec::as_slice).unwrap_or_default()
+        self.keys[table].first().map_or_default(Vec::as_slice)
     }
 
     /// The names of the main key's columns, each with its words run together.

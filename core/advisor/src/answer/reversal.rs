@@ -71,8 +71,7 @@ pub(super) fn reversal(advisor: &Advisor, ties: &Ties) -> String {
     let contest = Contest { advisor, winner, runner_up, is_nearly_tied: ties.has_tied_runner_up() };
     let tables = list(contest.differences().iter().map(|difference| &difference.runner_up.table));
     let drawback = largest_excess(contest.winner.evaluation, contest.runner_up.evaluation)
-        .map(|part| format!(" Its main drawback is the cost of {}.", part.name))
-        .unwrap_or_default();
+        .map_or_default(|part| format!(" Its main drawback is the cost of {}.", part.name));
     format!(
         "The runner-up is “{}”, which differs in {tables}.{drawback} {}",
         contest.runner_up.candidate.name,

@@ -225,7 +225,7 @@ impl CostModel<'_> {
         }
         state[table] = chosen;
         let (placement, key) = rival?;
-        let key = key.map(|key| self.space.keys[table][key].names.clone()).unwrap_or_default();
+        let key = key.map_or_default(|key| self.space.keys[table][key].names.clone());
         Some(Rival { placement, key })
     }
 

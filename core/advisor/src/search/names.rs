@@ -127,7 +127,7 @@ pub(super) fn is_named_after(column: &[String], table: &str) -> bool {
         _ => column,
     };
     let joined = column.concat();
-    let subjects = [entity(subject), stem(joined.strip_suffix("id").unwrap_or(&joined))];
+    let subjects = [entity(subject), stem(joined.trim_suffix("id"))];
     let table_words = words(table);
     (0..table_words.len()).any(|start| subjects.contains(&entity(&table_words[start..])))
 }

@@ -118,5 +118,5 @@ fn missing_column(table: &Table, name: &str, detail: &str) -> String {
 
 /// A hint at the known name that is closest to a misspelled one; empty if none is close.
 fn suggestion<'a>(name: &str, known: impl Iterator<Item = &'a str>) -> String {
-    nearest(name, known).map(|similar| format!("; did you mean `{similar}`?")).unwrap_or_default()
+    nearest(name, known).map_or_default(|similar| format!("; did you mean `{similar}`?"))
 }

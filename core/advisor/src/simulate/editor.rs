@@ -116,8 +116,8 @@ impl<'s> Editor<'s> {
     pub(super) fn level(&self, start: usize) -> impl Iterator<Item = usize> {
         let mut tokens = Vec::new();
         let mut depth = 0_usize;
-        for token in start..self.tokens.len() {
-            if matches!(self.tokens[token], ")" | "]") {
+        for (token, &text) in self.tokens.iter().enumerate().skip(start) {
+            if matches!(text, ")" | "]") {
                 let closes_enclosing_bracket = depth == 0;
                 if closes_enclosing_bracket {
                     break;
@@ -127,7 +127,7 @@ impl<'s> Editor<'s> {
             if depth == 0 {
                 tokens.push(token);
             }
-            if matches!(self.tokens[token], "(" | "[") {
+            if matches!(text, "(" | "[") {
                 depth += 1;
             }
         }
@@ -291,10 +291,7 @@ impl<'s> Editor<'s> {
     }
 
     fn byte_range(&self, token: usize) -> Range<usize> {
-        // Tokens are slices of `sql`, so their addresses give their offsets.
-        let token = self.tokens[token];
-        let start = token.as_ptr().addr() - self.sql.as_ptr().addr();
-        start..start + token.len()
+        self.sql.substr_range(self.tokens[token]).expect("tokens are slices of the SQL").into()
     }
 
     /// Inserts `text` after a token.

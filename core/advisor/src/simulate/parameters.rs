@@ -26,7 +26,7 @@ pub(super) struct Parameter {
 /// Describes the parameters of a template, starting with `$1`.
 pub(super) fn parameters(sql: &str, values: &mut Values) -> Vec<Parameter> {
     let described = values.cluster.describe(SESSION, sql, &[]);
-    let types = described.map(|statement| statement.parameter_types).unwrap_or_default();
+    let types = described.map_or_default(|statement| statement.parameter_types);
     let lowercase = sql.to_ascii_lowercase();
     let tokens = lexemes(&lowercase, Dialect::Postgres).unwrap_or_default();
     // By parameter, the tokens before its last use.

@@ -59,8 +59,8 @@ pub struct Murmur3Hash {
 pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> Murmur3Hash {
     let (mut h1, mut h2) = (seed, seed);
     // Mix in the whole blocks.
-    let mut blocks = bytes.chunks_exact(16);
-    for block in &mut blocks {
+    let (blocks, remainder) = bytes.as_chunks::<16>();
+    for block in blocks {
         let (low, high) = block.split_at(8);
         h1 ^= mix_k1(read_le(low));
         h1 = h1.rotate_left(27).wrapping_add(h2);
@@ -71,7 +71,7 @@ pub fn murmur3(bytes: &[u8], seed: u64, tail: TailMode) -> Murmur3Hash {
     }
     // Mix in the tail. Mixing zero changes nothing, so a short tail needs no special case.
     let (mut k1, mut k2) = (0, 0);
-    for (index, &byte) in (0_u32..).zip(blocks.remainder()) {
+    for (index, &byte) in (0_u32..).zip(remainder) {
         let bits = tail.widen(byte);
         if index < 8 {
             k1 ^= bits << (8 * index);

@@ -13,7 +13,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use csv_core::{ReadFieldResult, Reader, ReaderBuilder};
 
-const DELIMITERS: [u8; 3] = [b',', b';', b'\t'];
+const DELIMITERS: [u8; 3] = *b",;\t";
 
 /// Bytes that may precede a cell: the previous line ending and a byte order mark.
 const SKIPPED_PREFIX: &[u8] = b"\r\n\xef\xbb\xbf";

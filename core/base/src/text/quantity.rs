@@ -96,7 +96,7 @@ pub fn unknown_unit_hint(word: &str) -> Option<&'static str> {
 pub fn parse_quantity(word: &str) -> Option<Quantity> {
     let (negative, word) = match word.strip_prefix('-') {
         Some(rest) => (true, rest),
-        None => (false, word.strip_prefix('+').unwrap_or(word)),
+        None => (false, word.trim_prefix('+')),
     };
     let suffix_start = word.find(|character: char| {
         !character.is_ascii_digit() && character != '.' && character != '_'

@@ -69,8 +69,8 @@ impl<'t> Token<'t> {
         }
         match self.kind {
             TokenKind::Quoted => {
-                let inner = self.raw.strip_prefix('"').unwrap_or(self.raw);
-                inner.strip_suffix('"').unwrap_or(inner)
+                let inner = self.raw.trim_prefix('"');
+                inner.trim_suffix('"')
             }
             TokenKind::Word | TokenKind::Punct => self.raw,
         }
@@ -101,7 +101,7 @@ impl<'t> Token<'t> {
     /// The lines of a block, each with its line break; `None` for any other token.
     #[must_use]
     pub fn block(&self) -> Option<&'t str> {
-        let inner = self.raw.strip_prefix(BLOCK_QUOTE)?.strip_suffix(BLOCK_QUOTE)?;
+        let inner = self.raw.strip_circumfix(BLOCK_QUOTE, BLOCK_QUOTE)?;
         inner.split_once('\n').map(|(_, lines)| lines)
     }
 }

@@ -176,10 +176,8 @@ impl Memo {
         let record = &self.words[config as usize..];
         let pairs_start = HEADER_WORDS + record[HOLE_COUNT] as usize;
         let pairs = &record[pairs_start..][..WORDS_PER_GROUP * record[GROUP_COUNT] as usize];
-        pairs.chunks_exact(WORDS_PER_GROUP).all(|pair| {
-            let (group, stored_count) = (pair[0], pair[1]);
-            stored_count <= use_counts[group as usize]
-        })
+        let (pairs, _) = pairs.as_chunks::<WORDS_PER_GROUP>();
+        pairs.iter().all(|&[group, stored_count]| stored_count <= use_counts[group as usize])
     }
 
     fn grow(&mut self) {

@@ -125,7 +125,11 @@ impl StateSpace {
         let mut previous: &[u8] = &[];
         let distinct_suffix = |symbol: &Symbol| {
             let value = symbols.text(*symbol).as_bytes();
-            let blocks = value.chunks_exact(BLOCK_BYTES).zip(previous.chunks_exact(BLOCK_BYTES));
+            let blocks = value
+                .as_chunks::<BLOCK_BYTES>()
+                .0
+                .iter()
+                .zip(previous.as_chunks::<BLOCK_BYTES>().0);
             let shared_len = BLOCK_BYTES * blocks.take_while(|(left, right)| left == right).count();
             previous = value;
             &value[shared_len.saturating_sub(overlap)..]

@@ -139,7 +139,7 @@ fn decode(bytes: &[u8]) -> Result<&str, HistoryParseError> {
         let line = before.iter().filter(|byte| **byte == b'\n').count() as u32 + 1;
         HistoryParseError { line, message: String::from("input is not valid UTF-8") }
     })?;
-    Ok(text.strip_prefix('\u{feff}').unwrap_or(text))
+    Ok(text.trim_prefix('\u{feff}'))
 }
 
 #[cfg(test)]

@@ -309,7 +309,7 @@ fn closing_bracket(open: char) -> char {
 
 /// The form for a token without brackets or quotes.
 fn classify_token(token: &str) -> Form<'_> {
-    let unsigned = token.strip_prefix(['+', '-']).unwrap_or(token);
+    let unsigned = token.trim_prefix(['+', '-']);
     match token {
         "nil" | "null" => Form::Nil,
         "true" | "false" => Form::Literal(token.into()),
@@ -324,7 +324,7 @@ fn classify_token(token: &str) -> Form<'_> {
 /// Spells equal numbers alike, following Clojure's `=`: `+1` and the big integer `1N` equal `1`,
 /// and `1e0` equals `1.0`, but an integer never equals a floating-point number.
 fn canonical_number(token: &str) -> Cow<'_, str> {
-    let number = token.strip_prefix('+').unwrap_or(token);
+    let number = token.trim_prefix('+');
     if number.contains(['.', 'e', 'E'])
         && let Ok(float) = number.parse::<f64>()
         && float.is_finite()
@@ -332,7 +332,7 @@ fn canonical_number(token: &str) -> Cow<'_, str> {
         // Negative zero equals zero, but would print with its sign.
         return if float == 0.0 { "0.0".into() } else { format!("{float:?}").into() };
     }
-    match number.strip_suffix('N').unwrap_or(number) {
+    match number.trim_suffix('N') {
         "-0" => "0".into(),
         other => other.into(),
     }

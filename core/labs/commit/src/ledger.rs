@@ -180,7 +180,7 @@ fn settings<'w>(cluster: &ClusterView<'w, Process>) -> Option<&'w BankSettings> 
 pub(super) fn may_be_partly_visible<'w>(
     cluster: &ClusterView<'w, Process>,
 ) -> impl Fn(AttemptId) -> bool + use<'w> {
-    let protocol = settings(cluster).map(|settings| settings.protocol).unwrap_or_default();
+    let protocol = settings(cluster).map_or_default(|settings| settings.protocol);
     // `Queued` is a saga that responds to the client after its last debit.
     let applies_early = matches!(protocol, Protocol::Saga | Protocol::Queued | Protocol::Calvin);
     let ledger = applies_early.then(|| GlobalLedger::from_cluster(cluster)).flatten();

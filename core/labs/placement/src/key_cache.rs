@@ -109,7 +109,7 @@ impl KeyCache {
     pub(crate) fn new(scenario: &Scenario, files: &Rc<Files>, previous: Option<&Self>) -> Self {
         // A file may have been replaced under the same name, so any change of files prevents reuse.
         let reusable = previous.filter(|previous| Rc::ptr_eq(files, &previous.files));
-        let previous = reusable.map(|previous| previous.current.clone()).unwrap_or_default();
+        let previous = reusable.map_or_default(|previous| previous.current.clone());
         let estimated_work = estimate_work(scenario, files, &previous);
         Self { files: files.clone(), previous, estimated_work, ..Self::default() }
     }

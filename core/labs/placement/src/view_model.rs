@@ -37,7 +37,7 @@ pub struct StartupStage {
 /// Once the run has started, all analyses count as done.
 #[must_use]
 pub fn startup_stage(session: &Session) -> StartupStage {
-    session.precomputation::<KeyCache>().map(KeyCache::stage).unwrap_or_default()
+    session.precomputation::<KeyCache>().map_or_default(KeyCache::stage)
 }
 
 /// Every analysis, keyed by its cluster index. This may visit all keys, so callers should first

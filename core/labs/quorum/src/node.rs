@@ -384,7 +384,7 @@ impl Node {
         if existing.is_none() && !stores_if_absent {
             return None;
         }
-        let mut cells = existing.map(|existing| (*existing.cells).clone()).unwrap_or_default();
+        let mut cells = existing.map_or_default(|existing| (*existing.cells).clone());
         if reason == ReplicationReason::Repair && self.has_bug(Bug::RepairIgnoresVersions) {
             // Planted bug: overwrite the local record without comparing versions.
             return (cells != *record.cells).then(|| record.clone());

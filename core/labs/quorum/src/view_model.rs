@@ -35,8 +35,7 @@ pub fn hints(session: &Session, cluster: usize) -> Vec<HintView> {
     session
         .lab_clusters()
         .find(|view| view.cluster_index() == cluster)
-        .map(inspect::hints)
-        .unwrap_or_default()
+        .map_or_default(inspect::hints)
 }
 
 /// The pairs of nodes in any quorum cluster whose Merkle trees differ, or `None` if a cluster has

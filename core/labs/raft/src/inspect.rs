@@ -296,7 +296,7 @@ pub fn replicas(cluster: ClusterView<'_, Process>) -> impl Iterator<Item = Repli
             Some(Process::Replica(replica)) => Some(replica.raft().log()),
             Some(Process::Client(_)) | None => cluster.durable(view.id).map(|disk| &disk.log),
         };
-        let older_entries = log.map(|log| older_entries(log, &landmarks)).unwrap_or_default();
+        let older_entries = log.map_or_default(|log| older_entries(log, &landmarks));
         ReplicaView { older_entries, ..view }
     })
 }

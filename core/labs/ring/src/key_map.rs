@@ -147,7 +147,7 @@ impl Reader<'_> {
         let value = value.filter(|value| matches!(value, Value::Text(_)));
         let client = self.cluster.node_table().get(client);
         KeyRequest {
-            client: client.map(|entry| entry.short_name.to_string()).unwrap_or_default(),
+            client: client.map_or_default(|entry| entry.short_name.to_string()),
             key: key.text().into(),
             owner: self.ownership.owners(&key).as_slice().first().copied(),
             is_write: !kind.is_read(),

@@ -306,7 +306,7 @@ impl OwnershipMap {
                 placement_key(key),
                 self.replicas,
                 nodes,
-                |node| self.member(node).map(|member| member.failure_domain).unwrap_or_default(),
+                |node| self.member(node).map_or_default(|member| member.failure_domain),
             );
         }
         self.placement.owners(placement_key(key), self.replicas)

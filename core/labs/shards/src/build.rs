@@ -245,7 +245,7 @@ impl InspectionHooks for Spec {
         let shard = latest.shard(&key);
         let group = latest.owner(shard);
         let machines = group.and_then(|group| latest.group(group));
-        let machines = machines.map(|group| group.machines.clone()).unwrap_or_default();
+        let machines = machines.map_or_default(|group| group.machines.clone());
         let name = |group: GroupId| format!("g{}", group.0);
         // The stages of the lookup, as labels and values for display.
         let lookup_steps = Vec::from([

@@ -92,7 +92,7 @@ pub fn usage_view(session: &Session, cluster: usize) -> Option<UsageView> {
         members: members.collect(),
         leaders,
         entries_behind,
-        key_ranges: metrics.latest_config().map(key_ranges).unwrap_or_default(),
+        key_ranges: metrics.latest_config().map_or_default(key_ranges),
         key_counts: key_counts.into_iter().map(named).collect(),
         ops_per_second: rates.map(named).collect(),
         is_range_sharded: metrics.is_range_sharded(),

@@ -158,7 +158,7 @@ pub fn reshard_statement(
 ) -> String {
     let vendor = table.vendor.or_else(|| tables.iter().find_map(|other| other.vendor));
     let table = quote_identifier(&table.name);
-    let using = vendor.map(|vendor| format!(" using {vendor}")).unwrap_or_default();
+    let using = vendor.map_or_default(|vendor| format!(" using {vendor}"));
     let rule = match column {
         Some(column) => format!("hash ({}){using}", quote_identifier(column)),
         None => String::from("reference"),

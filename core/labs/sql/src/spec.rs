@@ -259,7 +259,7 @@ impl Spec {
         let count =
             reader.count("a count (as in `4 shards`)", 1, limits::MAX_SHARDS as u64)? as u32;
         let noun = reader.peek_text();
-        let (field, max) = match noun.strip_suffix('s').unwrap_or(noun) {
+        let (field, max) = match noun.trim_suffix('s') {
             "shard" => (&mut self.shards, limits::MAX_SHARDS as u32),
             "replica" => (&mut self.replicas, MAX_REPLICAS),
             "gateway" => (&mut self.gateways, MAX_GATEWAYS),

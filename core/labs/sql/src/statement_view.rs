@@ -190,7 +190,7 @@ impl StatementView {
             is_rerunnable: completed.is_rerunnable(),
             message,
             latency: outcome.latency,
-            columns: reply.map(result_columns).unwrap_or_default(),
+            columns: reply.map_or_default(result_columns),
             row_count: reply.map_or(0, |reply| reply.rows.len()),
             plan,
             shards: shard_cost_views(outcome),

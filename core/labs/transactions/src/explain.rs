@@ -214,7 +214,7 @@ fn edge_through(
         to: to as u32,
         kind,
         key: chain.name.to_string(),
-        value: version.value.map(|value| value.to_string()).unwrap_or_default(),
+        value: version.value.map_or_default(|value| value.to_string()),
         premise_txn: premise_txn.map(|writer| writer as u32),
     })
 }

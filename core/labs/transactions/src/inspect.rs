@@ -317,11 +317,9 @@ pub fn database(view: LabView<'_, Process>) -> Option<DatabaseView> {
         latest_conflict_description,
         pending_commit_description: describe_pending_commits(view.cluster, metrics),
         replicas: replicas(view.cluster),
-        locks: scripted_database.map(Database::locks).unwrap_or_default(),
+        locks: scripted_database.map_or_default(Database::locks),
         watermark: scripted_database.and_then(|database| watermark(database, history)),
-        snapshots: scripted_database
-            .map(|database| snapshots(database, history))
-            .unwrap_or_default(),
+        snapshots: scripted_database.map_or_default(|database| snapshots(database, history)),
         is_serializable: !verdict.violated_levels.contains(&"serializable"),
     })
 }

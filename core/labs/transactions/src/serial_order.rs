@@ -197,8 +197,7 @@ impl SerialOrder {
             let writer = self
                 .writers
                 .get(&VersionKey { key, version })
-                .map(|(_, writer)| *writer)
-                .unwrap_or_default();
+                .map_or_default(|(_, writer)| *writer);
             self.has_dependency |= writer.number > 0;
             last_predecessor = last_predecessor.max(writer.position);
             successors.extend(self.next_writer(key, version));

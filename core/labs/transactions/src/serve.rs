@@ -213,7 +213,7 @@ impl Database {
         // Forget the clients of transactions that the engine has just garbage-collected.
         self.client_ids.extract_if(..self.engine.first_retained(), |_, _| true).for_each(drop);
         self.record_end(EndedTxn { id, is_committed: true });
-        let access_log = self.access_log.as_mut().map(core::mem::take).unwrap_or_default();
+        let access_log = self.access_log.as_mut().map_or_default(core::mem::take);
         let event = DatabaseEvent::WorkloadCommitted(Rc::new(WorkloadCommit {
             rows: write_set.clone(),
             expected_delta,

@@ -375,9 +375,8 @@ pub(super) fn depends_on_open_transaction(history: &History) -> bool {
 }
 
 fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {
-    let name = |index: u32| {
-        history.transactions.get(index as usize).map(TxnRecord::name).unwrap_or_default()
-    };
+    let name =
+        |index: u32| history.transactions.get(index as usize).map_or_default(TxnRecord::name);
     let edges = anomaly.edges.iter().map(|edge| {
         let (from, to, row) = (name(edge.from), name(edge.to), &edge.key);
         match edge.kind {

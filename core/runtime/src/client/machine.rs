@@ -398,7 +398,7 @@ impl<R: Router> Client<R> {
         if let Some(resend_timer) = R::RESEND_TIMER {
             ctx.cancel_timer(resend_timer);
         }
-        let outcomes = outcomes.map(R::Outcomes::as_ref).unwrap_or_default();
+        let outcomes = outcomes.map_or_default(R::Outcomes::as_ref);
         let outcome = |index: usize| outcomes.get(index).cloned().unwrap_or(Outcome::Unknown);
         let gave_up = outcomes.is_empty();
         // A read-modify-write skips its write if the client gave up on the read.

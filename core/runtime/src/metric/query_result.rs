@@ -99,7 +99,7 @@ enum Magnitude<'t> {
 impl<'t> Decimal<'t> {
     fn parse(text: &'t str) -> Option<Self> {
         let has_minus = text.starts_with('-');
-        let unsigned = text.strip_prefix('-').unwrap_or(text);
+        let unsigned = text.trim_prefix('-');
         if unsigned == "inf" {
             return Some(Self { is_negative: has_minus, magnitude: Magnitude::Infinite });
         }

@@ -209,7 +209,7 @@ fn add_candidates(scenario: &Scenario, preceding: &[&str], candidates: &mut Cand
     let labs = scenario.labs;
     // The line declares a cluster if it starts with a lab's keyword, such as `raft`.
     let lab = preceding.first().and_then(|word| labs.declared_by(word));
-    let lab_completions = lab.map(|lab| (lab.completions)(&preceding[1..])).unwrap_or_default();
+    let lab_completions = lab.map_or_default(|lab| (lab.completions)(&preceding[1..]));
     // Labs that share a command differ in its options, so the scenario's own labs come first.
     let own_options =
         scenario.clusters.iter().flat_map(|cluster| cluster.lab_spec.lab().command_options);

@@ -128,8 +128,7 @@ mod tests {
             "title Four shards become five\nseed 7\nring b: 4 nodes, 150 vnodes\nat 1s join n5\n";
         let link = encode_link(text);
         let truncated = decode_link(&link[..link.len() * 3 / 4]);
-        let recovered =
-            truncated.as_ref().err().map(|error| error.recovered.as_str()).unwrap_or_default();
+        let recovered = truncated.as_ref().err().map_or_default(|error| error.recovered.as_str());
         assert!(text.starts_with(recovered) && recovered.len() > 10, "{truncated:?}");
         let mut changed = link.clone().into_bytes();
         let middle = changed.len() / 2;

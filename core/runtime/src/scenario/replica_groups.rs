@@ -99,8 +99,7 @@ pub fn group_misuse_warning(scenario: &Scenario, statement: &Statement) -> Optio
         }
         command => referenced_names(command).find(|name| is_group_only(name)).map(|name| {
             let member = named_member(scenario, name)
-                .map(|node| format!(", or a node such as `{node}`"))
-                .unwrap_or_default();
+                .map_or_default(|node| format!(", or a node such as `{node}`"));
             format!(
                 "statement has no effect: `{name}` is a replica group, not a node; use \
              `{name}.{LEADER}` for its leader{member}"

@@ -355,7 +355,7 @@ impl MetricSource<'_> {
 
     fn node_usage(&self, cluster: usize, node: NodeId) -> NodeUsage {
         let metrics = self.metrics.clusters().get(cluster);
-        metrics.map(|metrics| metrics.common.ledger.usage(node)).unwrap_or_default()
+        metrics.map_or_default(|metrics| metrics.common.ledger.usage(node))
     }
 
     /// A node without keys counts only if it is a current member, to which keys could be assigned.

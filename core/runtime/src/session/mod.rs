@@ -336,7 +336,7 @@ impl Session {
     pub fn keys_per_arc(&self, cluster: u32, buckets: usize) -> Vec<u32> {
         let metrics = self.playback_run().metrics.clusters().get(cluster as usize);
         // The ledger tracks all of the cluster's keys.
-        metrics.map(|metrics| metrics.common.ledger.keys_per_arc(buckets)).unwrap_or_default()
+        metrics.map_or_default(|metrics| metrics.common.ledger.keys_per_arc(buckets))
     }
 
     /// The node's name in the scenario, such as `n1`.

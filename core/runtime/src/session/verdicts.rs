@@ -33,7 +33,7 @@ impl Verdict {
     #[must_use]
     pub fn label(&self) -> &str {
         match self.outcome() {
-            Outcome::ExpectedViolation => self.text.strip_prefix("not ").unwrap_or(&self.text),
+            Outcome::ExpectedViolation => self.text.trim_prefix("not "),
             _ => &self.text,
         }
     }

@@ -172,7 +172,7 @@ impl SchemaImporter {
     fn redefine_column(&mut self, draft: &mut TableDraft, mut reader: TokenReader<'_>, line: u32) {
         let is_change = reader.eat_any(&["modify", "change"]) == Some("change");
         reader.eat(&["column"]);
-        let old_name = reader.peek().map(|token| token.text.clone()).unwrap_or_default();
+        let old_name = reader.peek().map_or_default(|token| token.text.clone());
         if is_change {
             // CHANGE names the old column before the new definition, and MODIFY does not.
             reader.next();

@@ -56,7 +56,7 @@ impl SchemaImporter {
     fn read_citus_call(&mut self, reader: &mut TokenReader<'_>, line: u32) {
         let is_reference = reader.at(&["create_reference_table"]);
         reader.next();
-        let args = reader.bracketed().map(split_commas).unwrap_or_default();
+        let args = reader.bracketed().map_or_default(split_commas);
         // The table is given as a string, which holds a possibly quoted name.
         let tokens =
             crate::lexer::tokenize(string_argument(&args, "table_name").unwrap_or_default());

@@ -190,7 +190,7 @@ impl SchemaImporter {
         if reader.eat(&["algorithm", "="]) {
             reader.next();
         }
-        let key_exprs = reader.bracketed().map(split_commas).unwrap_or_default();
+        let key_exprs = reader.bracketed().map_or_default(split_commas);
         let mut columns: Vec<String> =
             key_exprs.iter().map_while(|expr| column_name(expr)).collect();
         if key_exprs.is_empty() {
@@ -254,7 +254,7 @@ impl SchemaImporter {
         }
         // With VALUES LESS THAN, each range starts where the previous one ends.
         let mut lower = None;
-        for partition in reader.bracketed().map(split_commas).unwrap_or_default() {
+        for partition in reader.bracketed().map_or_default(split_commas) {
             let mut partition = TokenReader::new(partition);
             partition.eat(&["partition"]);
             partition.name();
@@ -328,7 +328,7 @@ impl SchemaImporter {
             reader.eat(&["to"]);
             PartitionBound::Range { lower: from, upper: reader.bracketed().and_then(range_bound) }
         } else if reader.eat(&["in"]) {
-            let values = reader.bracketed().map(split_commas).unwrap_or_default();
+            let values = reader.bracketed().map_or_default(split_commas);
             if values.iter().copied().flatten().any(|token| token.is_word(&["default"])) {
                 PartitionBound::Default
             } else {

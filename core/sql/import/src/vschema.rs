@@ -45,7 +45,7 @@ impl<'t> Json<'t> {
     fn locate(self, children: impl Iterator<Item = &'t str>) -> Vec<Self> {
         let (mut counted, mut line) = (0, self.line);
         let locate = |text: &'t str| {
-            let offset = text.as_ptr().addr() - self.text.as_ptr().addr();
+            let offset = self.text.substr_range(text).expect("a child is a slice").start;
             line += self.text[counted..offset].matches('\n').count() as u32;
             counted = offset;
             Self { text, line }
@@ -99,7 +99,7 @@ impl Vindex {
         let column = usage.string("column").or_else(|| columns.first()?.as_string())?;
         let name = usage.string("name").unwrap_or_default();
         let definition = definitions.iter().find(|member| member.key == name);
-        let definition = definition.map(|member| member.value).unwrap_or_default();
+        let definition = definition.map_or_default(|member| member.value);
         Some(Self {
             kind: definition.string("type").unwrap_or_else(|| name.clone()),
             owner: definition.string("owner"),

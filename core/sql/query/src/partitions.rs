@@ -185,9 +185,9 @@ pub(crate) fn satisfies_hash_partition(args: &[Value]) -> Value {
     let [Value::Integer(modulus @ 1..), Value::Integer(remainder), keys @ ..] = args else {
         return Value::Null;
     };
-    let keys = keys.chunks_exact(2).map(|pair| {
-        let is_uuid = pair[1] == Value::Boolean(true);
-        PartitionKeyPart { value: &pair[0], key_type: if is_uuid { Type::Uuid } else { Type::Any } }
+    let keys = keys.as_chunks::<2>().0.iter().map(|[value, is_uuid]| {
+        let is_uuid = *is_uuid == Value::Boolean(true);
+        PartitionKeyPart { value, key_type: if is_uuid { Type::Uuid } else { Type::Any } }
     });
     Value::Boolean(partition_hash(keys) % *modulus as u64 == *remainder as u64)
 }

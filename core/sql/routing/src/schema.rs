@@ -208,7 +208,7 @@ impl Schema {
 
     /// The position of the named table.
     pub(crate) fn table(&self, name: &str) -> Option<usize> {
-        let name = name.strip_prefix(DEFAULT_SCHEMA_PREFIX).unwrap_or(name);
+        let name = name.trim_prefix(DEFAULT_SCHEMA_PREFIX);
         let lowercase = name.to_lowercase();
         // The importer names `schema.table` as `schema_table` if another schema has a namesake.
         let imported = lowercase.replacen('.', "_", 1);
@@ -219,7 +219,7 @@ impl Schema {
     }
 
     pub(crate) fn view(&self, name: &str) -> Option<&CreateView> {
-        let name = name.strip_prefix(DEFAULT_SCHEMA_PREFIX).unwrap_or(name);
+        let name = name.trim_prefix(DEFAULT_SCHEMA_PREFIX);
         self.views.get(name).or_else(|| {
             let lowercase = name.to_lowercase();
             self.views.values().find(|view| view.name.text.to_lowercase() == lowercase)

@@ -57,7 +57,7 @@ impl Parser<'_> {
             return Err(self.unexpected("a string literal containing CSV data"));
         };
         // Ignore a newline after the opening quote.
-        let text = text.strip_prefix('\n').unwrap_or(text).into();
+        let text = text.trim_prefix('\n').into();
         self.pos += 1;
         Ok(Statement::Insert(Insert::from_copy(table, columns, CopyData { text, has_header })))
     }

@@ -73,7 +73,7 @@ impl Parser<'_> {
     /// Parses a shard such as `s0` or just `0`, and returns its number.
     fn parse_shard(&mut self) -> SqlResult<usize> {
         let text = self.source_text(self.peek().span);
-        let digits = text.strip_prefix(['s', 'S']).unwrap_or(text);
+        let digits = text.trim_prefix(['s', 'S']);
         let shard = digits.parse().map_err(|_| self.unexpected("a shard, such as s0"))?;
         self.pos += 1;
         Ok(shard)

@@ -171,7 +171,7 @@ fn to_decimal(value: &Value) -> SqlResult<Option<Decimal>> {
 /// Returns the canonical form of a UUID. As in PostgreSQL, the input may have braces, and a hyphen
 /// after any group of four digits.
 fn parse_uuid(text: &str) -> Option<Value> {
-    let text = text.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')).unwrap_or(text);
+    let text = text.strip_circumfix('{', '}').unwrap_or(text);
     let mut digits = text.replace('-', "").to_ascii_lowercase();
     let is_grouped = text.split('-').all(|group| !group.is_empty() && group.len() % 4 == 0);
     if !is_grouped || digits.len() != 32 || !digits.bytes().all(|byte| byte.is_ascii_hexdigit()) {

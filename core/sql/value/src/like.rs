@@ -127,7 +127,7 @@ impl<'p> SimplePattern<'p> {
     #[must_use]
     pub fn matches(&self, text: &str) -> bool {
         let Some(last) = self.last else { return text == self.first };
-        let inner = text.strip_prefix(self.first).and_then(|rest| rest.strip_suffix(last));
+        let inner = text.strip_circumfix(self.first, last);
         let Some(mut text) = inner else { return false };
         for part in self.middle.split(['%']).filter(|part| !part.is_empty()) {
             let Some(pos) = find_part(text, part) else { return false };

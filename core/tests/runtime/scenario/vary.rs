@@ -4,7 +4,7 @@ use shardlab::LABS;
 use shardlab::scenario::vary::*;
 
 fn first_variant(text: &str) -> String {
-    variants(LABS, text).into_iter().next().map(|variant| variant.text).unwrap_or_default()
+    variants(LABS, text).into_iter().next().map_or_default(|variant| variant.text)
 }
 
 #[test]

@@ -165,7 +165,7 @@ fn latency_series_excludes_failures() {
                 traffic c: 200/s, 100% get, keys uniform, 10 clients\nat 4s crash n1\n";
     let mut session = Session::open(LABS, text);
     while !session.compute(10_000) {}
-    let values = session.series("latency(a)").map(|series| series.values).unwrap_or_default();
+    let values = session.series("latency(a)").map_or_default(|series| series.values);
     // The series has 192 buckets, so this keeps the second half of the run.
     let latencies_after_crash: Vec<f64> =
         values.into_iter().skip(96).filter(|latency| *latency > 0.0).collect();
@@ -361,7 +361,7 @@ fn balance_counts_single_key_despite_heavy_node_weight() {
 
 fn formatted_metric(session: &Session, name: &str) -> String {
     let found = session.final_metrics().into_iter().find(|metric| metric.name == name);
-    found.map(|metric| metric.formatted).unwrap_or_default()
+    found.map_or_default(|metric| metric.formatted)
 }
 
 #[test]

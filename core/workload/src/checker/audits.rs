@@ -333,11 +333,11 @@ impl Audits {
     pub(super) fn pending_user_queries(&self) -> Vec<String> {
         let is_pending =
             |subject: &&Subject| subject.needs_audit() && !subject.workload.is_built_in();
-        self.subjects.last().filter(is_pending).map(Subject::queries).unwrap_or_default()
+        self.subjects.last().filter(is_pending).map_or_default(Subject::queries)
     }
 
     pub(super) fn current_queries(&self) -> Vec<String> {
-        self.subjects.last().map(Subject::queries).unwrap_or_default()
+        self.subjects.last().map_or_default(Subject::queries)
     }
 
     /// Whether the current workload has a `final-audit` that applies to the final state.

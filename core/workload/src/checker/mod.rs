@@ -267,6 +267,6 @@ impl TrafficChecker {
     /// Sequence numbers of the events that show the violation.
     #[must_use]
     pub fn evidence(&self, invariant: TrafficInvariant) -> Vec<u32> {
-        self.violation(invariant).map(|violation| violation.evidence.clone()).unwrap_or_default()
+        self.violation(invariant).map_or_default(|violation| violation.evidence.clone())
     }
 }

@@ -103,7 +103,7 @@ impl TrafficSpec {
 
     /// Parses an option such as `16 clients`, whose second token is `noun`.
     fn parse_count(&mut self, reader: &mut Reader<'_, '_>, noun: &str) -> ParseResult<()> {
-        let singular = noun.strip_suffix('s').unwrap_or(noun);
+        let singular = noun.trim_suffix('s');
         let mut count = |low, high| reader.count(&format!("a number of {singular}s"), low, high);
         match (singular, &mut self.workload) {
             ("client", _) => self.clients = count(1, MAX_CLIENTS)? as u32,

@@ -67,7 +67,7 @@ fn read_sql(key: u64) -> String {
 }
 
 fn record_read(txn: &mut Script<'_>, key: u64, rows: &[Row]) -> Step {
-    let list = rows.first().map(|row| text(row, 0)).unwrap_or_default();
+    let list = rows.first().map_or_default(|row| text(row, 0));
     let elements = list.split_whitespace().map(parse_integer).collect::<Step<_>>()?;
     txn.record(Access::ReadList { key, elements });
     Ok(())

@@ -235,7 +235,7 @@ impl Templates {
             .expect("the kind of a request comes from `mix`");
         let value_of = |name: &str| {
             let index = self.parameters.keys().position(|parameter| parameter == name);
-            index.map(|index| values[index].to_string()).unwrap_or_default()
+            index.map_or_default(|index| values[index].to_string())
         };
         template
             .transactions

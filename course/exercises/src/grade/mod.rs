@@ -176,7 +176,7 @@ impl Grader {
             self.measurements.clone()
         } else {
             let run = self.test_run(self.benchmark_run(), reference).run();
-            run.map(|session| measure(&session)).unwrap_or_default()
+            run.map_or_default(|session| measure(&session))
         };
         Grade::Passed { measurements: self.measurements.clone(), reference_measurements }
     }

@@ -60,7 +60,7 @@ impl ClusterSize {
     ) -> Result<(), String> {
         let not_offered = || format!("this challenge does not offer `{}`", join(option));
         let [number, noun] = option else { return Err(not_offered()) };
-        let noun = noun.raw.strip_suffix('s').unwrap_or(noun.raw);
+        let noun = noun.raw.trim_suffix('s');
         let (&resource, &[least, most]) =
             bounds.iter().find(|(resource, _)| resource.noun() == noun).ok_or_else(not_offered)?;
         let count = number.raw.parse::<u16>().ok().filter(|count| (least..=most).contains(count));

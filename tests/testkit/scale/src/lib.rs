@@ -3,8 +3,8 @@
 //! | `SHARDLAB_TEST_SCALE` | Meaning |
 //! | --- | --- |
 //! | unset or `quick` | A few seeds per sweep, for the edit-test loop. |
-//! | `full` | Every seed and iteration that a test specifies. |
-//! | a whole number | That multiple of `full`, for soak runs. |
+//! | `full` | The full tier, in which a sweep runs up to eight times as many seeds. |
+//! | a whole number | That multiple of every seed that a test specifies, for `cargo xtask soak`. |
 //!
 //! `SHARDLAB_TEST_SEED=7` restricts sweeps to one seed, to replay a failure.
 //!
@@ -19,17 +19,22 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, panic, thread};
 
-/// Distance between the seeds of a quick sweep.
+/// Distance between the seeds that are sampled from a range.
 ///
 /// Generators choose configurations by both `seed % n` and `seed / n`, and consecutive seeds would
 /// vary only the former. This prime leaves remainder 1 for every `n` from 2 to 6, so `seed % n`
 /// still takes each value in turn.
-const QUICK_STRIDE: usize = 61;
+const SAMPLE_STRIDE: usize = 61;
+
+/// How many seeds the full tier runs for each seed of a quick sweep. Further seeds rarely find
+/// anything, and would make the tier too long to run on every release.
+const FULL_SEED_FACTOR: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Scale {
     Quick,
-    Full { multiple: u64 },
+    Full,
+    Soak { multiple: u64 },
 }
 
 impl Scale {
@@ -45,20 +50,20 @@ impl Scale {
     fn parse(value: &str) -> Option<Self> {
         match value {
             "" | "quick" => Some(Self::Quick),
-            "full" => Some(Self::Full { multiple: 1 }),
-            _ => Some(Self::Full { multiple: value.parse::<NonZero<u64>>().ok()?.get() }),
+            "full" => Some(Self::Full),
+            _ => Some(Self::Soak { multiple: value.parse::<NonZero<u64>>().ok()?.get() }),
         }
     }
 
-    fn seeds(self, quick: usize, full: RangeInclusive<u64>) -> Vec<u64> {
-        let (first, len) = (*full.start(), full.end() - full.start() + 1);
-        match self {
-            Self::Quick => {
-                let stride = if len.is_multiple_of(QUICK_STRIDE as u64) { 1 } else { QUICK_STRIDE };
-                full.cycle().step_by(stride).take(quick.min(len as usize)).collect()
-            }
-            Self::Full { multiple } => (first..first + len * multiple).collect(),
-        }
+    fn seeds(self, quick: usize, all: RangeInclusive<u64>) -> Vec<u64> {
+        let (first, len) = (*all.start(), all.end() - all.start() + 1);
+        let sample_size = match self {
+            Self::Quick => quick,
+            Self::Full => quick * FULL_SEED_FACTOR,
+            Self::Soak { multiple } => return (first..first + len * multiple).collect(),
+        };
+        let stride = if len.is_multiple_of(SAMPLE_STRIDE as u64) { 1 } else { SAMPLE_STRIDE };
+        all.cycle().step_by(stride).take(sample_size.min(len as usize)).collect()
     }
 }
 
@@ -83,7 +88,8 @@ pub fn is_replay() -> bool {
 pub fn count(quick: u64, full: u64) -> u64 {
     match Scale::from_env() {
         Scale::Quick => quick,
-        Scale::Full { multiple } => full * multiple,
+        Scale::Full => full,
+        Scale::Soak { multiple } => full * multiple,
     }
 }
 
@@ -91,13 +97,15 @@ pub fn count(quick: u64, full: u64) -> u64 {
 pub fn step(quick: usize, full: usize) -> usize {
     match Scale::from_env() {
         Scale::Quick => quick,
-        Scale::Full { multiple } => full.div_ceil(multiple as usize),
+        Scale::Full => full,
+        Scale::Soak { multiple } => full.div_ceil(multiple as usize),
     }
 }
 
-/// The seeds of a sweep: `quick` seeds spread over `full`, all of `full`, or a longer range.
-pub fn seeds(quick: usize, full: RangeInclusive<u64>) -> Vec<u64> {
-    replayed_seed().map_or_else(|| Scale::from_env().seeds(quick, full), |seed| vec![seed])
+/// The seeds of a sweep: `quick` seeds spread over `all`, a larger sample in the full tier, and all
+/// of them or a longer range in a soak run.
+pub fn seeds(quick: usize, all: RangeInclusive<u64>) -> Vec<u64> {
+    replayed_seed().map_or_else(|| Scale::from_env().seeds(quick, all), |seed| vec![seed])
 }
 
 /// Maps `items` on all cores, preserving their order.
@@ -128,7 +136,6 @@ mod tests {
 
     #[test]
     fn invalid_scales_are_rejected() {
-        assert_eq!(Scale::parse("full"), Scale::parse("1"));
         assert_eq!(["0", "-1", "0.5", "ful"].map(Scale::parse), [None; 4]);
     }
 
@@ -142,9 +149,16 @@ mod tests {
     }
 
     #[test]
+    fn full_seeds_begin_with_the_quick_ones() {
+        let full = Scale::Full.seeds(3, 1..=100);
+        assert_eq!(BTreeSet::from_iter(&full).len(), 3 * FULL_SEED_FACTOR);
+        assert!(full.starts_with(&Scale::Quick.seeds(3, 1..=100)));
+    }
+
+    #[test]
     fn scale_multiple_extends_the_seed_range() {
-        assert_eq!(Scale::Full { multiple: 1 }.seeds(1, 5..=6), [5, 6]);
-        assert_eq!(Scale::Full { multiple: 2 }.seeds(1, 5..=6), [5, 6, 7, 8]);
+        assert_eq!(Scale::Soak { multiple: 1 }.seeds(1, 5..=6), [5, 6]);
+        assert_eq!(Scale::Soak { multiple: 2 }.seeds(1, 5..=6), [5, 6, 7, 8]);
     }
 
     #[test]

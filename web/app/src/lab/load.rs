@@ -160,8 +160,9 @@ pub fn LoadHeatMap(
 mod tests {
     use super::*;
     use shardlab_ui::player::session::Duration;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn selection_falls_back_to_available_metric() {
         let busy = LoadCell { messages: 3, bytes: 90, peak_queue_len: 2, ..LoadCell::default() };
         let unqueued = LoadCell { peak_queue_len: 0, ..busy };

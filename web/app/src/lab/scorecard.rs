@@ -211,8 +211,9 @@ pub fn Scorecard(player: Player) -> impl IntoView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn measures_every_cluster_and_marks_extrapolations() {
         let text = "sql a: 1 shard\nsql b: 4 shards\nscale 100x \"a fleet\", shard-count\n\
                     end 1s\nexpect shard-count(a) = 1";
@@ -226,7 +227,7 @@ mod tests {
         assert_eq!(rows[1].cells[1], cell("≈ 400", 100));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn percentage_is_not_extrapolated() {
         let text = "sql 2 shards\nscale 100x \"a fleet\", abort-rate";
         let diagnostics = Session::open(shardlab::LABS, text).diagnostics();

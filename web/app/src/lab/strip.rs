@@ -327,7 +327,7 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
     let curves = move || {
         let (clusters, chosen) = (traffic.clusters.get(), traffic.chosen());
         let styled = |(position, curve): (usize, Curve)| {
-            let color = clusters.get(position).map(PlottedCluster::color).unwrap_or_default();
+            let color = clusters.get(position).map_or_default(PlottedCluster::color);
             ClusterCurve { curve, color, is_chosen: position == chosen }
         };
         plot.get().curves.into_iter().enumerate().map(styled).collect::<Vec<_>>()

@@ -157,8 +157,10 @@ impl ScenarioHeader {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use include_dir::{Dir, include_dir};
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn header_is_parsed_from_source() {
         let header = header("four-to-five").expect("the scenario should exist");
         let text = source_of(header.name);
@@ -168,23 +170,18 @@ mod tests {
         assert!(source_of("none").is_empty());
     }
 
-    #[test]
-    #[cfg(not(target_arch = "wasm32"))]
+    #[wasm_bindgen_test]
     fn embedded_sources_match_files() {
+        static GALLERY: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../static/scenarios");
         for ScenarioHeader { name, .. } in HEADERS {
-            let lab_directories = std::fs::read_dir("../../static/scenarios")
-                .expect("the gallery should be readable")
-                .flatten();
-            let mut files = lab_directories.map(|lab| lab.path().join(format!("{name}.lab")));
-            let file = files.find(|file| file.exists()).expect("the scenario file should exist");
-            assert_eq!(
-                source_of(name),
-                std::fs::read_to_string(file).expect("the file should be readable")
-            );
+            let mut files = GALLERY.dirs().flat_map(Dir::files);
+            let file = files.find(|file| file.path().ends_with(format!("{name}.lab")));
+            let file = file.expect("the scenario file should exist");
+            assert_eq!(Some(&*source_of(name)), file.contents_utf8());
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn learning_paths_are_disjoint_and_link_each_scenario_to_the_next() {
         let title = |name| header(name).expect("the scenario should exist").title;
         let mut seen: Vec<&str> = Vec::new();

@@ -325,7 +325,7 @@ fn column_button(import: KeyImport, headings: &[String], index: usize) -> impl I
     let by_name = is_selectable_by_name(headings, index);
     let selector = if by_name { name.clone() } else { (index + 1).to_string() };
     let label = if by_name { name } else { format!("Column {}", index + 1) };
-    let file_name = import.file.get_value().map(|file| file.name()).unwrap_or_default();
+    let file_name = import.file.get_value().map_or_default(|file| file.name());
     let own_selector = selector.clone();
     let pressed = import.player.watch_text(move |session| {
         session.requested_column(&file_name).as_ref() == Some(&own_selector)
@@ -429,8 +429,9 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
 mod tests {
     use super::*;
     use shardlab::LABS;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn stored_file_lacks_other_columns() {
         let stored = b"\"user id\"\n\"ann\"\n\"bob\"\n";
         assert!(!lacks_column(stored, "user id") && !lacks_column(stored, "1"));
@@ -439,7 +440,7 @@ mod tests {
         assert!(lacks_column(b",\"x\"\n,\"y\"\n", "1") && !lacks_column(b",\"x\"\n,\"y\"\n", "2"));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn changing_column_requests_file_again() {
         let mut session =
             Session::open(LABS, "place jump, 4 nodes\nload file \"t.csv\" column \"id\"\n");
@@ -450,7 +451,7 @@ mod tests {
         assert_eq!(missing_inputs(&session), ["t.csv"]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn second_column_of_a_file_is_refused() {
         let text = "place jump, 4 nodes\nload file \"t.csv\" column \"id\"\n\
                     load file \"t.csv\" column \"user\"\n";
@@ -459,7 +460,7 @@ mod tests {
         assert!(missing_reason(&session, "t.csv").contains("Load column user from a copy"));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn ambiguous_headings_are_selected_by_position() {
         let headings = csv::headers(b"id,id,7,caf\xe9\n");
         let by_name = [0, 1, 2, 3].map(|index| is_selectable_by_name(&headings, index));

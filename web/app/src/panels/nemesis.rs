@@ -147,8 +147,9 @@ pub fn Nemesis(player: Player) -> impl IntoView {
 mod tests {
     use super::*;
     use shardlab::LABS;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn every_fault_mix_parses() {
         let text = "raft 3 nodes\nat 1s crash n1\nend 8s\n";
         for mix in &FAULT_MIXES {
@@ -166,7 +167,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn static_placement_has_no_fault_targets() {
         let session = Session::open(LABS, "place a: ring, 4 nodes, 10 vnodes\nend 1s\n");
         assert!(!targets(&session).simulates_nodes);

@@ -191,8 +191,7 @@ fn steady_state(subject: &Subject<'_>) -> String {
     let after = subject.effect.after.traffic;
     let latency = after
         .p99
-        .map(|p99| format!(" with a p99 of {} {}", time(p99), final_period(subject)))
-        .unwrap_or_default();
+        .map_or_default(|p99| format!(" with a p99 of {} {}", time(p99), final_period(subject)));
     let headroom = after.busiest.map(|machine| {
         format!(
             ", and its busiest machine {} at {}",

@@ -220,7 +220,7 @@ fn shard_changes(subject: &Subject<'_>, size: Option<&str>) -> Option<String> {
         }
     }
     if !moved.is_empty() {
-        let size = size.map(|size| format!(" ({size})")).unwrap_or_default();
+        let size = size.map_or_default(|size| format!(" ({size})"));
         let receivers =
             after.iter().filter(|group| group.shards.iter().any(|shard| moved.contains(shard)));
         let destination = destination(subject, &Vec::from_iter(receivers)).unwrap_or_default();

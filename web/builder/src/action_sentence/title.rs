@@ -39,7 +39,7 @@ struct Phrase {
 impl Phrase {
     /// `verb` must serve as both the past tense and the participle. `rest` ends either form.
     fn with_rest(kind: ActionKind, verb: &str, object: &str, rest: &str) -> Self {
-        let subject = object.strip_prefix("the ").unwrap_or(object);
+        let subject = object.trim_prefix("the ");
         Self {
             kind,
             active: format!("{verb} {object}{rest}"),

@@ -27,7 +27,7 @@ pub(crate) fn sheet(bank: Bank, is_thumbnail: bool) -> AnyView {
 }
 
 fn participants(bank: Bank) -> AnyView {
-    let lanes = move || bank.transfer.get().map(|transfer| transfer.lanes).unwrap_or_default();
+    let lanes = move || bank.transfer.get().map_or_default(|transfer| transfer.lanes);
     let item = |lane: ReadSignal<ParticipantLane>| {
         let name = move || short_name(&lane.read().name).to_owned();
         view! { <li><b>{name}</b>" "{move || readable(&lane.read().summary)}</li> }.into_any()
@@ -48,7 +48,7 @@ struct ListedTransfer {
 
 fn recent_transfers(bank: Bank) -> AnyView {
     let listed = move || {
-        let transfers = bank.view.get().map(|view| view.transfers).unwrap_or_default();
+        let transfers = bank.view.get().map_or_default(|view| view.transfers);
         let shown = bank.transfer.get().map(|transfer| transfer.name);
         Vec::from_iter(transfers.into_iter().enumerate().filter_map(|(age, transfer)| {
             let is_shown = shown.as_ref() == Some(&transfer.name);

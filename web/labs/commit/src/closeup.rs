@@ -94,7 +94,7 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
         observer,
     };
     publish_name_colors(move || {
-        bank.get().map(|bank| machines::name_colors(&bank, &names.read())).unwrap_or_default()
+        bank.get().map_or_default(|bank| machines::name_colors(&bank, &names.read()))
     });
     view! {
         <div class="bank-closeup" data-role="bank-closeup" class:with-clocks=move || details.read().clocks.is_some()

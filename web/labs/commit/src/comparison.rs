@@ -88,8 +88,9 @@ fn summarize_transfers(metrics: &[ComparedMetric], cluster_names: &[String]) -> 
 mod tests {
     use super::*;
     use shardlab_layout::comparison::MetricCell;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn summary_ranks_only_cross_shard_protocols() {
         let metric = |name: &str, cells: [(&str, i64); 4]| {
             let cell = |(formatted, millionths): (&str, i64)| MetricCell {

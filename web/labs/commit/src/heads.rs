@@ -118,8 +118,9 @@ fn server_card(bank: &BankView, nodes: &[Node], name: &str, mut frame: Rect) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn shards_keep_their_columns_if_all_fit() {
         let lifeline = |id| Lifeline { node: NodeId(id), title: String::new() };
         let shards = [1, 2, 3].map(lifeline);

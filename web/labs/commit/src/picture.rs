@@ -30,7 +30,7 @@ pub(crate) fn BankPicture(
         player.read(delivered_flows)
     });
     let model = Memo::new(move |_| {
-        let model = bank.read().as_ref().map(|bank| model(bank, is_thumbnail)).unwrap_or_default();
+        let model = bank.read().as_ref().map_or_default(|bank| model(bank, is_thumbnail));
         ClusterModel { flows: flows.get(), ..model }
     });
     let picture = Picture::new(player, cluster, model);

@@ -111,9 +111,8 @@ fn drawing(Bank { player, cluster, view: state, transfer, .. }: Bank) -> AnyView
         }
         Some(without_pending_retries(shown))
     });
-    let figure = Memo::new(move |_| {
-        events.get().map(|events| diagram(&events, size.get())).unwrap_or_default()
-    });
+    let figure =
+        Memo::new(move |_| events.get().map_or_default(|events| diagram(&events, size.get())));
     let cards = Memo::new(move |_| match (state.get(), nodes.get(), events.get()) {
         (Some(bank), nodes, Some(events)) => heads(&bank, &nodes, &events, size.get().width),
         _ => Vec::new(),

@@ -85,14 +85,15 @@ pub(crate) fn relabel(sequence: &mut SequenceView, bank: &BankView) {
 
 #[cfg(test)]
 mod tests {
-    #[test]
+    use wasm_bindgen_test::wasm_bindgen_test;
+    #[wasm_bindgen_test]
     fn payment_uses_names_only_if_every_account_has_one() {
         let names = super::AccountNames::parse("# closeup: hide logs, accounts Ann / Bob");
         assert_eq!(names.payment("2 from 1 to 2").as_deref(), Some("$2 from Ann to Bob"));
         assert_eq!(names.payment("2 from 1 to 3"), None);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn payment_names_the_accounts_on_both_sides() {
         assert_eq!(super::payment("6 from 1 and 2 to 3"), "$6 from accounts 1 and 2 to account 3");
     }

@@ -152,8 +152,9 @@ fn field_bits(field: &DecodedField, id: u128, total_bits: u32) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn formats_field_bits() {
         let field = DecodedField {
             name: "x",
@@ -167,7 +168,7 @@ mod tests {
         assert_eq!(bit_range(&field), " bits 2 to 11");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn every_example_is_recognised() {
         for (name, id) in EXAMPLES {
             let decodings = decode_id(id).expect(name);

@@ -324,8 +324,9 @@ fn leaf_bars(leaves: &[LeafView], frame: Rect) -> [Shape; 2] {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn ids_sort_by_value_and_duplicates_become_neighbors() {
         let id = |value: u128| IdView {
             text: String::new(),
@@ -336,7 +337,7 @@ mod tests {
         assert_eq!(sorted_positions(&[256, 9, 10, 9].map(id)), [3, 0, 2, 1]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn bars_show_the_fill_and_set_halved_pages_apart() {
         let leaves = [
             LeafView { fill_per_mille: 1_000, was_halved: false },

@@ -61,7 +61,7 @@ pub(crate) fn tile_lines(parts: &[IdPart], issuer: &str, width: f64) -> [String;
     };
     let both = format!("{issuer} {tie_breaker}");
     [
-        parts.first().map(|part| part.value.clone()).unwrap_or_default(),
+        parts.first().map_or_default(|part| part.value.clone()),
         first_fitting(&[both.trim_end(), tie_breaker.as_str(), issuer], width),
     ]
 }
@@ -220,8 +220,9 @@ pub(crate) fn index_summaries(ids: &GeneratorsView) -> [String; 3] {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn an_id_splits_into_the_parts_that_decide_its_order() {
         let parts = id_parts(IdScheme::Snowflake, 2_006_515_751_942_361_088);
         let parts =
@@ -231,14 +232,14 @@ mod tests {
         assert_eq!(seconds(-20), "−0.020");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_tile_shows_a_sequence_number_unless_it_is_zero() {
         let lines = |id: u128| tile_lines(&id_parts(IdScheme::Snowflake, id), "n1", 80.0);
         assert_eq!(lines(2_006_515_751_942_361_088), ["9.180", "n1"]);
         assert_eq!(lines(2_006_515_751_942_361_095), ["9.180", "n1 #7"]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn totals_omit_problems_that_have_not_occurred() {
         let ids = GeneratorsView { generated: 1_500, collisions: 2, ..GeneratorsView::default() };
         assert_eq!(totals(&ids).map(|note| note.text), ["1,500 IDs", "2 duplicates", "", "", ""]);

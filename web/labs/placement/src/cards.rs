@@ -129,7 +129,7 @@ impl<'p> Machine<'p> {
     fn fair_share_line(&self, track: Rect, full_scale: f64) -> Shape {
         let x = track.x + track.width * self.fair_share() / full_scale;
         let [x, y, height] = [x, track.y - 3.0, track.height + 6.0].map(format_px);
-        let data = self.load.map(|_| format!("M{x} {y}v{height}")).unwrap_or_default();
+        let data = self.load.map_or_default(|_| format!("M{x} {y}v{height}"));
         Shape::Path { class: "placement-expected".to_owned(), data }
     }
 

@@ -181,7 +181,7 @@ fn csv(lines: &[Vec<String>]) -> String {
     for line in lines {
         csv::push_row(&mut table, line.iter().map(String::as_str).map(without_formula));
     }
-    String::from_utf8_lossy(&table).into_owned()
+    String::from_utf8_lossy_owned(table)
 }
 
 fn markdown(lines: &[Vec<String>]) -> String {
@@ -311,8 +311,9 @@ fn row(row: Row) -> impl IntoView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn exports_csv_and_markdown() {
         let lines =
             [vec!["name".to_owned(), "moved".to_owned()], vec!["a".to_owned(), "9 %".to_owned()]];
@@ -321,7 +322,7 @@ mod tests {
     }
 
     /// `place @SUM(1+1): jump, 3 nodes` is a valid statement, and may come from a stranger's link.
-    #[test]
+    #[wasm_bindgen_test]
     fn name_of_a_placement_is_not_exported_as_a_formula() {
         assert_eq!(csv(&[vec!["@SUM(1+1)".to_owned()]]), "\"'@SUM(1+1)\"\n");
     }

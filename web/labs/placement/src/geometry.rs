@@ -368,8 +368,9 @@ pub fn node_color(node: NodeId) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn cards_take_a_second_column_before_they_give_up() {
         let area = Rect { x: 0.0, y: 0.0, width: 360.0, height: 130.0 };
         assert!(card_grid(3, area)[2].width > 359.0);

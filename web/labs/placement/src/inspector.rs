@@ -100,7 +100,7 @@ pub fn PlacementNodePanel(
     let details = Memo::new(move |_| find_node(player, &qualified_name));
     let has_multiple_placements =
         Memo::new(move |_| placements(player).with(|placements| placements.len() > 1));
-    let rows = Memo::new(move |_| details.get().map(NodeDetails::into_rows).unwrap_or_default());
+    let rows = Memo::new(move |_| details.get().map_or_default(NodeDetails::into_rows));
     let actions = Memo::new(move |_| match details.get() {
         Some(details) => details.actions(has_multiple_placements.get()),
         None => Vec::new(),

@@ -173,8 +173,9 @@ pub fn KeyNavigator(
 mod tests {
     use super::*;
     use shardlab_ui::player::session::NodeId;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn navigates_by_key_and_by_node() {
         let sample = |(index, node): (u64, u32)| SampledKey {
             key: index.to_string(),

@@ -210,8 +210,7 @@ fn derive_from_layout<T: Default + PartialEq + Send + Sync + 'static>(
         layout
             .read()
             .as_ref()
-            .map(|PlacementLayout { placement, geometry }| derive(placement, geometry))
-            .unwrap_or_default()
+            .map_or_default(|PlacementLayout { placement, geometry }| derive(placement, geometry))
     })
 }
 

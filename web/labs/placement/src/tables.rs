@@ -24,7 +24,7 @@ pub(crate) fn sheets(player: Player, thumbnail: bool) -> AnyView {
 fn column_layout_sheet(layout: ColumnLayoutView, thumbnail: bool) -> impl IntoView {
     // The first column is the key, which every group stores. The first group is the unpartitioned
     // table and is not listed.
-    let key_column = layout.columns.first().map(|column| column.name.clone()).unwrap_or_default();
+    let key_column = layout.columns.first().map_or_default(|column| column.name.clone());
     let group = move |group: &ColumnGroupView| {
         let names = [std::slice::from_ref(&key_column), &group.columns].concat().join(" ");
         let page_density = match group.rows_per_page {

@@ -82,9 +82,8 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
         view_model::inspected_key_replicas(session, &player.lookup_key.read())
     });
     let key = Memo::new(move |_| {
-        key_state.with(|key_state| {
-            key_state.as_ref().map(|key_state| key_state.key.clone()).unwrap_or_default()
-        })
+        key_state
+            .with(|key_state| key_state.as_ref().map_or_default(|key_state| key_state.key.clone()))
     });
     view! {
         <div class="lookup" data-role="key-replicas">

@@ -43,7 +43,7 @@ pub(crate) fn quorum_picture(context: StageContext, cluster: usize) -> AnyView {
     let name = player.watch_text(move |session| {
         let clusters = &session.scenario().clusters;
         let compared = clusters.get(cluster).filter(|_| clusters.len() > 1);
-        compared.map(|spec| spec.name.clone()).unwrap_or_default()
+        compared.map_or_default(|spec| spec.name.clone())
     });
     // The messages of other requests would cover the arrows, unless the user is following them.
     let allows_messages = Signal::derive(move || {

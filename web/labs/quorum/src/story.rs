@@ -304,8 +304,9 @@ impl Story {
 mod tests {
     use super::*;
     use shardlab_ui::player::session::NodeId;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn stale_value_has_the_lower_number() {
         let [old, new] = [9_238, 11_593].map(|version| ValueView::Generated { version });
         let [read, write] = [&old, &new].map(|value| {
@@ -321,7 +322,7 @@ mod tests {
         assert_eq!([story.name(&new), story.name(&old)], ["v2", "v1"]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn sibling_is_not_superseded() {
         for (returned, expected) in [("first", true), ("first | second", false)] {
             let [write, read] = ["second", returned].map(|text| {
@@ -343,7 +344,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn overlap_is_credited_to_the_shared_machine() {
         let value = ValueView::Generated { version: 1 };
         let set = |members: [u32; 2], micros: u64| QuorumSet {

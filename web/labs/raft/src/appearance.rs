@@ -289,8 +289,9 @@ mod tests {
     use crate::tests::LABS;
     use shardlab_lab_raft::view_model::{self, VoteView};
     use shardlab_ui::player::session::{Session, Time};
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn joint_consensus_counts_old_and_new_votes_separately() {
         let mut session = Session::open(LABS, "raft 3 nodes\nend 1s\n");
         session.seek(Time(500_000));

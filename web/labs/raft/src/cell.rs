@@ -123,8 +123,9 @@ mod tests {
     use crate::tests::LABS;
     use shardlab_lab_raft::view_model;
     use shardlab_ui::player::session::Session;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn cells_show_applied_entries() {
         let mut session = Session::open(LABS, "raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
         session.seek(shardlab_ui::player::session::Time(2_500_000));
@@ -137,7 +138,7 @@ mod tests {
         assert!(description.ends_with("put x 1, committed and applied"), "{description}");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn entry_before_the_leaders_tail_does_not_differ() {
         let mut session = Session::open(LABS, "raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
         session.seek(shardlab_ui::player::session::Time(2_500_000));

@@ -519,8 +519,9 @@ impl Row<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn columns_follow_the_tail_unless_an_earlier_entry_is_highlighted() {
         let widths = MIN_COLUMNS..=MAX_COLUMNS;
         assert_eq!(visible_indexes(0, None, &widths), 1..=4);

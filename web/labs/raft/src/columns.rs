@@ -90,8 +90,9 @@ fn choose_indexes(Extent { first, last, focus }: Extent, capacity: u64) -> Vec<O
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn focus_and_newest_entry_are_always_shown_in_order() {
         for capacity in MIN_COLUMNS..=MAX_COLUMNS {
             for focus in 1..=40 {

@@ -244,6 +244,7 @@ mod tests {
     use crate::tests::LABS;
     use shardlab_lab_raft::view_model;
     use shardlab_ui::player::session::Time;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     const ISOLATED_WRITE: &str = "at 2s partition leader c1\nat 2s c1: put x 2";
 
@@ -254,7 +255,7 @@ mod tests {
         explain(&session, &session.snapshot(), &view_model::replicas(&session), 0)
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn isolated_leader_strands_its_entry_until_the_network_heals() {
         let isolated = explanation_after(ISOLATED_WRITE);
         assert_eq!(isolated.count, "Entry 3 is on 1 of 5 machines; it needs 3.");
@@ -263,7 +264,7 @@ mod tests {
         assert_eq!(healed.count, "It reaches a majority: 5 of 5.");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn leader_without_a_committed_entry_is_a_fault() {
         let text = "seed 5\nraft 5 nodes\nbug no-joint-consensus\nat 500ms members n3 n5\nend 1s\n";
         let mut session = Session::open(LABS, text);
@@ -272,13 +273,13 @@ mod tests {
         assert_eq!(banner.count, "n3 treats an entry as committed that leader n2 lacks.");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn total_loss_leaves_no_majority_and_slight_loss_does() {
         assert_eq!(explanation_after("at 2s network loss 100%").class, "fault");
         assert_eq!(explanation_after("at 2s network loss 1%").class, "good");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn two_crashes_leave_a_majority_and_three_do_not() {
         assert_eq!(explanation_after("at 2s crash n1 n2").class, "good");
         assert_eq!(explanation_after("at 2s crash n1 n2 n3").headline, "No leader can be elected");

@@ -136,7 +136,7 @@ fn majority_banner(
         explanation
     });
     let name = player.watch_snapshot(move |snapshot| {
-        snapshot.clusters.get(cluster).map(|group| group.name.clone()).unwrap_or_default()
+        snapshot.clusters.get(cluster).map_or_default(|group| group.name.clone())
     });
     let frame = Memo::new(move |_| scene.read().banner);
     view! {

@@ -218,8 +218,9 @@ fn Select(
 mod tests {
     use super::*;
     use crate::tests::LABS;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn log_shows_the_timeout_and_the_retry() {
         let text =
             "raft 5 nodes\nat 1s c1: put x 1\nat 2s partition leader\nat 2s c1: put y 2\nend 5s\n";
@@ -230,7 +231,7 @@ mod tests {
         assert!(log[1].text.starts_with("attempt timed out"), "{log:?}");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn offers_default_client_when_there_is_none() {
         assert_eq!(clients(&Session::open(LABS, "raft 3 nodes\n")), ["c1"]);
         let two = Session::open(LABS, "raft a: 3 nodes\nraft b: 3 nodes\n");

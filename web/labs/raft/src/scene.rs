@@ -355,6 +355,7 @@ mod tests {
     use shardlab_lab_raft::view_model::{self, RaftRole};
     use shardlab_ui::picture::cluster_nodes;
     use shardlab_ui::player::session::Session;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     const PHONE: Size = Size { width: 374.0, height: 360.0 };
     const ISOLATED_WRITE: &str = "at 1s c1: put x 1\nat 2s partition leader c1\nat 2s c1: put x 2";
@@ -387,20 +388,20 @@ mod tests {
         scene.backdrop.iter().any(is_wall)
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn isolated_leader_is_drawn_on_its_clients_side() {
         let scene = final_scene(ISOLATED_WRITE, |_| {});
         assert!(shows_wall(&scene) && scene.nodes[0].node.is_client);
         assert_eq!(Vec::from_iter(scene.logs.iter().map(diverges)), [true, false, false]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn partial_partition_has_no_wall() {
         let scene = final_scene("at 2s partition n1 | n2", |_| {});
         assert!(scene.nodes.iter().any(|card| card.node.is_cut_off) && !shows_wall(&scene));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn divergence_stays_in_view_after_it_leaves_the_leaders_tail() {
         let traffic = "traffic web: 50/s, 100% put, keys uniform of 10, 4 clients";
         let scene = final_scene(&format!("{traffic}\n{ISOLATED_WRITE}"), |_| {});
@@ -409,13 +410,13 @@ mod tests {
         assert!(cells().any(|cell| cell.index > stranded.index + 64));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn no_entry_differs_from_the_leader_while_there_is_none() {
         let scene = final_scene(ISOLATED_WRITE, |replica| replica.role = Some(RaftRole::Follower));
         assert_eq!(Vec::from_iter(scene.logs.iter().map(diverges)), [false; 3]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn stranded_clients_keep_an_arrow_to_the_replica_on_their_side() {
         let is_client_arrow = |shape: &Shape| matches!(shape, Shape::Path { class, .. } if class.trim() == "raft-link");
         for millis in [2000, 2100, 2200] {
@@ -425,7 +426,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn votes_are_not_listed_once_a_voter_may_have_forgotten_its_own() {
         let lists_votes = |scene: Scene| {
             let mut shapes = scene.nodes.iter().flat_map(|card| &card.shapes);
@@ -440,7 +441,7 @@ mod tests {
         assert!(!lists_votes(later_term));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn commit_label_names_its_replica() {
         let scene = final_scene("at 100ms campaign n1", |_| {});
         let expected = "committed up to 1 on n1";

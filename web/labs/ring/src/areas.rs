@@ -114,8 +114,9 @@ fn right_of(area: Rect, offset: f64) -> Rect {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn ring_and_machines_share_the_frame_without_overlap() {
         for [width, height] in [[1075.0, 540.0], [700.0, 450.0], [537.0, 430.0], [390.0, 360.0]] {
             let frame = Rect { x: 0.0, y: 0.0, width, height };

@@ -267,10 +267,11 @@ fn key_ticks(player: Player, cluster: usize, layout: &RingLayout) -> String {
 #[cfg(test)]
 mod tests {
     use shardlab_layout::point::Rect;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     use super::*;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn nodes_are_named_at_their_tokens() {
         let session = crate::tests::finished("ring 3 nodes, n1 at 10%, n2 at 30%, n3 at 80%");
         let Topology { storage_ids, slices, has_tokens } = Topology::new(&session.snapshot(), 0);

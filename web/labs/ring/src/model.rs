@@ -285,8 +285,9 @@ fn explanation(state: &ClusterSnapshot, modulus: Option<usize>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn moved_share_counts_copies_and_yields_to_lost_keys() {
         let transfers = vec![Transfer { moved_copies: 600, ..Transfer::default() }];
         let model = RingModel { replicas: 3, live_keys: 1_000, transfers, ..RingModel::default() };

@@ -11,6 +11,7 @@ use shardlab_runtime::lab::Registry;
 use shardlab_ui::player::session::Session;
 
 use crate::model::RingModel;
+use wasm_bindgen_test::wasm_bindgen_test;
 
 static LABS: Registry = Registry::new(&[&shardlab_lab_ring::LAB]);
 
@@ -36,7 +37,7 @@ fn closeup_marks(session: &Session) -> Vec<Mark> {
     lay_out(subject, Size { width: 1_200.0, height: 500.0 }).marks
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn the_share_of_a_range_comes_from_its_data() {
     let session = finished(
         r#"range 3 nodes, split at "i" "s"
@@ -55,7 +56,7 @@ load 60 keys "sam:{n}""#,
     assert!(marks.iter().any(|mark| mark.text.starts_with("205") && mark.text.ends_with("68%")));
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn moved_keys_name_their_source_and_the_latest_answer_stays() {
     let commands = "at 100ms app: put ann red\nat 500ms app: get ann\nat 1s join n4";
     let marks = closeup_marks(&finished(&format!("{NAMED_KEYS}\n{commands}")));
@@ -63,7 +64,7 @@ fn moved_keys_name_their_source_and_the_latest_answer_stays() {
     assert!(marks.iter().any(|mark| mark.text == "app: get ann → red"));
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn a_wiped_node_shows_its_lost_keys() {
     let marks = closeup_marks(&finished(&format!("{NAMED_KEYS}\nat 1s wipe n3")));
     assert!(marks.iter().any(|mark| mark.note == "lost"));

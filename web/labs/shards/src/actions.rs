@@ -34,13 +34,11 @@ pub(crate) fn StoreActions(
         members.map(|group| group.name.clone()).collect::<Vec<_>>()
     });
     let on_move = move |command: String| {
-        let name =
-            store.read_untracked().as_ref().map(|store| store.name.clone()).unwrap_or_default();
+        let name = store.read_untracked().as_ref().map_or_default(|store| store.name.clone());
         player.inject_statement(&labels::with_store_prefix(&name, &command));
     };
-    let commands = Memo::new(move |_| {
-        store.read().as_ref().map(|store| commands(store, picture)).unwrap_or_default()
-    });
+    let commands =
+        Memo::new(move |_| store.read().as_ref().map_or_default(|store| commands(store, picture)));
     let button = move |Command { data_role, label, statement }| {
         view! {
             <button type="button" class="button small" data-role=data_role

@@ -132,7 +132,7 @@ fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> i
         let (map, metric) = (map.read(), metric.get());
         let grid =
             map.as_ref().map(|map| player.read(|session| metric.grid(session, cluster, map)));
-        grid.map(|grid| to_chart(&grid, metric)).unwrap_or_default()
+        grid.map_or_default(|grid| to_chart(&grid, metric))
     });
     view! {
         <Show when=move || map.read().is_some()>

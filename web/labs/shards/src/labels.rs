@@ -308,10 +308,11 @@ mod tests {
     use shardlab_lab_shards::{LAB, view_model};
     use shardlab_runtime::lab::Registry;
     use shardlab_ui::player::session::Session;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     static LABS: Registry = Registry::new(&[&LAB]);
 
-    #[test]
+    #[wasm_bindgen_test]
     fn migration_shows_progress_and_commands() {
         let text = "network latency 1ms, bandwidth 1MB/s\n\
                     shards a: 6 machines, 2 groups, 2 shards, moves catch-up\n\
@@ -341,7 +342,7 @@ mod tests {
         assert!(done.can_revert && !running.can_revert);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_a_cut_off_replica_falls_behind() {
         let text = "shards 3 machines, 1 group, 1 shard\nload 20 keys\ntraffic c: 100/s, 100% put\n\
                     at 1s partition n3\nend 4s";
@@ -353,7 +354,7 @@ mod tests {
         assert!(lags["n1"] == 0 && lags["n2"] == 0 && lags["n3"] > 50, "{lags:?}");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn describes_store_groups_and_machines() {
         let text = "shards a: 4 machines, 2 groups, 6 shards\nat 1s join g3\nend 2s";
         let mut session = Session::open(LABS, text);
@@ -382,7 +383,7 @@ mod tests {
         );
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn describes_region_key_ranges() {
         let text = "shards 3 machines, 2 groups, 1 region\nload 90 keys\nend 2s";
         let mut session = Session::open(LABS, text);

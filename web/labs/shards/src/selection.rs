@@ -137,7 +137,7 @@ fn area_label(area: &HeatArea) -> String {
         RowRange::Shards(shards) => format!("Shards {} to {}", shards.start, shards.end - 1),
         RowRange::Keys { start, end } => {
             let from = if start.is_empty() { String::new() } else { format!(" from {start}") };
-            let before = end.as_ref().map(|end| format!(" before {end}")).unwrap_or_default();
+            let before = end.as_ref().map_or_default(|end| format!(" before {end}"));
             format!("Keys{from}{before}")
         }
     };

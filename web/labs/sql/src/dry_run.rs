@@ -51,7 +51,7 @@ fn describe_outcome(response: DryRunResponse) -> Option<String> {
             format!("Dry run failed after {cost}: {}.", truncate(error))
         }
         Outcome::Scenario { summary, passed, total } => {
-            let summary = summary.map(|text| format!("{}. ", truncate(text))).unwrap_or_default();
+            let summary = summary.map_or_default(|text| format!("{}. ", truncate(text)));
             let expectation_note = match total {
                 0 => String::new(),
                 _ => format!("; {passed} of {total} expectations passed"),

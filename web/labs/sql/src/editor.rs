@@ -398,8 +398,9 @@ fn import_warnings(warnings: Vec<String>) -> Option<impl IntoView> {
 mod tests {
     use super::*;
     use shardlab_lab_sql::inspect::{ColumnView, TableView};
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn example_quotes_a_table_named_like_a_keyword() {
         let columns = vec![ColumnView {
             name: "id".to_owned(),

@@ -57,7 +57,8 @@ pub(crate) fn code(text: &str) -> impl IntoView + use<> {
 
 #[cfg(test)]
 mod tests {
-    #[test]
+    use wasm_bindgen_test::wasm_bindgen_test;
+    #[wasm_bindgen_test]
     fn highlights_unfinished_sql() {
         let text = "SELECT é1, 2 -- it's\n\"from\" 'a''b";
         let styled = super::spans(text).into_iter().filter(|span| !span.class.is_empty());

@@ -135,7 +135,7 @@ fn describe_status(job: &JobView) -> String {
         JobStatus::Stopping => "is rolling back",
         JobStatus::Ended => job.phase,
     };
-    let reason = job.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
+    let reason = job.error.as_ref().map_or_default(|error| format!(": {error}"));
     readable(&format!("Job {}, {}, {state}{reason}", job.id, job.description))
 }
 

@@ -44,9 +44,8 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
         let seq = statement.read().as_ref()?.seq;
         Some(seq)
     });
-    let baselines = player.watch(move |session| {
-        seq.get().map(|seq| view_model::baselines(session, seq)).unwrap_or_default()
-    });
+    let baselines = player
+        .watch(move |session| seq.get().map_or_default(|seq| view_model::baselines(session, seq)));
     let choice = RwSignal::new(None::<BaselineChoice>);
     let baseline = Memo::new(move |_| {
         let shown_seq = seq.get();
@@ -63,7 +62,7 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
     };
     let name = move || {
         unsubscribe_on_cleanup();
-        baseline.read().as_ref().map(baseline_name).unwrap_or_default()
+        baseline.read().as_ref().map_or_default(baseline_name)
     };
     let other = player.watch(move |session| view_model::statement(session, baseline_seq()?));
     let costs = player

@@ -33,7 +33,7 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
     };
     let columns = move || {
         unsubscribe_on_cleanup();
-        statement.read().as_ref().map(|result| result.columns.clone()).unwrap_or_default()
+        statement.read().as_ref().map_or_default(|result| result.columns.clone())
     };
     let chosen = RwSignal::new(ChosenPage::default());
     let last_page = move || row_count().saturating_sub(1) / PAGE_ROWS;
@@ -48,10 +48,7 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
         first_row..row_count().min(first_row + PAGE_ROWS)
     };
     let visible_rows = player.watch_text(move |session| {
-        selection
-            .seq()
-            .map(|seq| view_model::result_rows(session, seq, visible_range()))
-            .unwrap_or_default()
+        selection.seq().map_or_default(|seq| view_model::result_rows(session, seq, visible_range()))
     });
     let header = |ResultColumnView { name, is_numeric }| {
         view! {

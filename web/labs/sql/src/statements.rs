@@ -142,7 +142,7 @@ fn SchemaChange(player: Player, cluster: usize) -> impl IntoView {
     });
     let rows = Signal::derive(move || {
         unsubscribe_on_cleanup();
-        change.get().map(|change| change.queries).unwrap_or_default()
+        change.get().map_or_default(|change| change.queries)
     });
     view! { <Show when=move || change.read().is_some()><CostTable title rows /></Show> }
 }

@@ -87,7 +87,7 @@ fn lease_note(view: &SqlClusterView, node: &str) -> Option<Note> {
         return Some(Note::new(Tone::Neutral, "no lease".to_owned()));
     };
     let numbers: Vec<_> = lease.versions.iter().map(|version| version.number.to_string()).collect();
-    let state = oldest.index_state.map(|state| format!(" {state}")).unwrap_or_default();
+    let state = oldest.index_state.map_or_default(|state| format!(" {state}"));
     let tone = if lease.is_behind { Tone::Waiting } else { Tone::Neutral };
     Some(Note::new(tone, format!("v{}{state}", numbers.join("+"))))
 }
@@ -177,8 +177,7 @@ fn add_new_shard(model: &mut ClusterModel, id: usize, group: &str) {
 }
 
 fn copy_transfer(RowCopyView { from, to, target }: &RowCopyView) -> Transfer {
-    let label =
-        target.as_ref().map(|target| format!("rows to Shard {}", target.shard)).unwrap_or_default();
+    let label = target.as_ref().map_or_default(|target| format!("rows to Shard {}", target.shard));
     Transfer { from: from.clone(), to: to.clone(), label }
 }
 
@@ -208,8 +207,9 @@ fn refine_label(kind: String, description: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn labels_name_statements_and_count_rows() {
         let label = |kind: &str, description| refine_label(kind.to_owned(), description);
         assert_eq!(label("statement", "ann: select 1"), "SELECT");

@@ -70,8 +70,9 @@ fn labels(page: &PageView) -> Vec<String> {
 mod tests {
     use super::*;
     use shardlab_lab_storage::inspect::KeyRange;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn page_spans_its_leaves() {
         let page = |children| PageView {
             key_range: KeyRange { first: 0, last: 0 },

@@ -123,10 +123,11 @@ mod tests {
     use shardlab_lab_storage::{LAB, view_model};
     use shardlab_runtime::lab::Registry;
     use shardlab_ui::player::session::Session;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     static LABS: Registry = Registry::new(&[&LAB]);
 
-    #[test]
+    #[wasm_bindgen_test]
     fn describes_status_and_amplification() {
         let mut session =
             Session::open(LABS, "engine a: lsm tiered, memtable 8kB, 1000 keys, reads 50%\nend 1s");

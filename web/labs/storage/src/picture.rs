@@ -61,7 +61,7 @@ pub(crate) fn EnginePicture(
     engine: Memo<Option<EngineView>>,
     is_thumbnail: bool,
 ) -> impl IntoView {
-    let parts = Memo::new(move |_| engine.read().as_ref().map(structure).unwrap_or_default());
+    let parts = Memo::new(move |_| engine.read().as_ref().map_or_default(structure));
     let is_down = move || engine.read().as_ref().is_some_and(|engine| !engine.is_up);
     let replayed = Memo::new(move |_| engine.read().as_ref().and_then(replayed_writes));
     let list = NodeRef::<html::Ol>::new();

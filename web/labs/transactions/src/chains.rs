@@ -164,10 +164,11 @@ mod tests {
     use shardlab_lab_transactions::{LAB, view_model};
     use shardlab_runtime::lab::Registry;
     use shardlab_runtime::session::Session;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     static LABS: Registry = Registry::new(&[&LAB]);
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_the_last_write_of_a_transaction_is_committed() {
         let text = "end 6s\ndatabase a: repeatable-read, x = 10\n\
                     t1: write x = 101\nt1: write x = 11\nt1: commit";
@@ -179,7 +180,7 @@ mod tests {
         assert!(!is_intermediate(&db.rows[0].versions, 2));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn snapshot_excludes_later_commits() {
         let text = "end 6s\ndatabase a: repeatable-read, x = 10\n\
                     t1: read x\nt2: write x = 12\nt2: commit\nt3: read x";

@@ -40,7 +40,7 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
         }
         Some(db)
     });
-    publish_name_colors(move || database.read().as_ref().map(name_colors).unwrap_or_default());
+    publish_name_colors(move || database.read().as_ref().map_or_default(name_colors));
     let scripted_steps = player.watch_text(|session| {
         let statements = session.scenario().statements.iter();
         statements.filter_map(|statement| columns::session_of(&statement.command)).count()
@@ -194,6 +194,7 @@ mod tests {
     use super::*;
     use shardlab_runtime::lab::Registry;
     use shardlab_runtime::session::Session;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     static LABS: Registry = Registry::new(&[&shardlab_lab_transactions::LAB]);
     const SKEW: &str = "a: read x y\nb: read x y\na: write x = 0\nb: write y = 0\n";
@@ -206,7 +207,7 @@ mod tests {
         view_model::database(&session, 0).unwrap()
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn arrows_appear_before_the_anomaly_does() {
         let db = run("repeatable-read", SKEW);
         let arrows = arrows::missed_writes(&db, &[0, 1, 2, 3]);
@@ -214,7 +215,7 @@ mod tests {
         assert_eq!(verdict::verdict(&db), None);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn the_waits_of_a_deadlock_form_a_cycle() {
         let steps = "a: write x = 1\nb: write y = 1\na: write y = 2\nb: write x = 2";
         let waits = waits::waits(&run("read-committed", steps), &[0, 1, 2, 3]);
@@ -222,7 +223,7 @@ mod tests {
         assert_eq!(waits, [[2, 1], [3, 0]].map(|ends| waits::Wait { ends, state }));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_wait_finishes_when_the_holder_commits() {
         let state = |steps: &str| waits::waits(&run("read-committed", steps), &[0, 1])[0].state;
         let conflict = "a: write x = 1\nb: write x = 2";
@@ -230,20 +231,20 @@ mod tests {
         assert_eq!(state(&format!("{conflict}\na: commit")), waits::WaitState::Finished);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_search_misses_only_a_matching_insert() {
         let db = run("serializable", "a: read where value = 9\nb: insert p = 8\nb: insert q = 9");
         let arrows = arrows::missed_writes(&db, &[0, 1, 2]);
         assert_eq!(Vec::from_iter(arrows.iter().map(|arrow| arrow.ends)), [[0, 2]]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn serial_transactions_miss_nothing() {
         let db = run("repeatable-read", "a: read x\na: commit\nb: write x = 0");
         assert!(arrows::missed_writes(&db, &[0, 1, 2]).is_empty());
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_serial_order_follows_the_arrows_once_all_have_finished() {
         let order = |steps: &str| precedence::serial_order(&run("repeatable-read", steps));
         let missed = "a: write x = 0\nb: read x\na: commit";
@@ -252,14 +253,14 @@ mod tests {
         assert_eq!(order(&format!("{SKEW}a: commit\nb: commit")), None);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn the_abort_of_a_pivot_names_both_dependencies() {
         let steps = "a: read x\nb: read y\nb: write x = 0\nc: write y = 0\nc: commit\nb: commit";
         let reason = verdict::verdict(&run("serializable", steps)).unwrap().reason;
         assert_eq!(reason, "A missed B's write, and B missed C's.");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn verdict_tells_an_anomaly_from_its_prevention() {
         let steps = format!("{SKEW}a: commit\nb: commit");
         let headline = |level| verdict::verdict(&run(level, &steps)).unwrap().headline;

@@ -119,8 +119,7 @@ pub(crate) fn SessionControls(
     #[prop(optional)]
     level: Option<RwSignal<&'static str>>,
 ) -> impl IntoView {
-    let sessions =
-        Memo::new(move |_| database.read().as_ref().map(columns::names).unwrap_or_default());
+    let sessions = Memo::new(move |_| database.read().as_ref().map_or_default(columns::names));
     let rows = Memo::new(move |_| {
         let database = database.read();
         database.iter().flat_map(|db| &db.rows).map(|row| row.name.to_string()).collect::<Vec<_>>()

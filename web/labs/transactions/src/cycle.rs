@@ -69,7 +69,7 @@ fn finding(db: &DatabaseView, finding: &AnomalyFinding) -> impl IntoView + use<>
 #[component]
 pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
     let dependency_edges =
-        Memo::new(move |_| database.read().as_ref().map(dependencies).unwrap_or_default());
+        Memo::new(move |_| database.read().as_ref().map_or_default(dependencies));
     let deadlock_indices =
         move || (0..database.read().iter().flat_map(deadlocks).count()).collect::<Vec<_>>();
     let deadlock = move |index: usize| {

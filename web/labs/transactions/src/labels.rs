@@ -190,6 +190,7 @@ pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
 mod tests {
     use super::*;
     use shardlab_ui::player::session::Time;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn step(step: SessionStep, result: StepResult, blockers: &[&str]) -> SessionStepView {
         SessionStepView {
@@ -208,7 +209,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn single_row_read_shows_only_the_value() {
         let rows =
             |names: &[&str]| RowPredicate::Named(names.iter().map(|name| (*name).into()).collect());
@@ -259,7 +260,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn lost_write_is_not_a_good_verdict() {
         let mut db = database(Vec::new());
         assert_eq!(verdict(&db).class, "good");
@@ -267,7 +268,7 @@ mod tests {
         assert_eq!(verdict(&db).class, "fault");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn summary_omits_repeated_waits_and_steps_after_abort() {
         let begun = step(SessionStep::Begin(/* isolation_level */ None), StepResult::Begun, &[]);
         let waited = step(SessionStep::Commit, StepResult::RowsAffected(1), &["t2"]);
@@ -282,7 +283,7 @@ mod tests {
         );
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn blocked_step_names_its_blocker() {
         let blocked = step(SessionStep::Commit, StepResult::Blocked("t1".into()), &["t1"]);
         assert_eq!(

@@ -109,7 +109,7 @@ fn hermitage_row(labs: Registry, level: IsolationLevel) -> Result<Vec<Cell>, Row
         cells.push(Cell {
             class,
             label: result.prevented.symbol().to_owned(),
-            note: result.published.map(|mark| format!("({mark})")).unwrap_or_default(),
+            note: result.published.map_or_default(|mark| format!("({mark})")),
             href: link_to(&result.scenario_text),
         });
     }

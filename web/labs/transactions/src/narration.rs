@@ -144,8 +144,9 @@ fn write(db: &DatabaseView, index: usize) -> String {
 mod tests {
     use super::*;
     use shardlab_runtime::session::Duration;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_the_second_commit_is_blamed_for_write_skew() {
         let wordings = describe_actions(&round::tests::write_skew());
         let sentences = Vec::from_iter(wordings.iter().map(|wording| &*wording.sentence));
@@ -158,7 +159,7 @@ mod tests {
         assert!(sentences[5].starts_with("Write skew. Each saw the other"), "{}", sentences[5]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_reset_is_named_after_the_level_that_it_introduces() {
         for (level, title) in [
             ("serializable", "You switched to Serializable"),

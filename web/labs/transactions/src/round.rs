@@ -233,6 +233,7 @@ pub(crate) mod tests {
     use shardlab_lab_transactions::{LAB, view_model};
     use shardlab_runtime::lab::Registry;
     use shardlab_runtime::session::Session;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     static LABS: Registry = Registry::new(&[&LAB]);
 
@@ -246,7 +247,7 @@ pub(crate) mod tests {
         session
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_repeated_round_is_judged_on_its_own() {
         let skew = "Write skew. Nobody is on call.";
         for (level, headline) in

@@ -110,9 +110,8 @@ impl Stage {
 
     /// The outcome, with the buttons that start another round.
     fn banner(self) -> AnyView {
-        let outcome = Memo::new(move |_| {
-            self.database.read().as_ref().map(round::outcome).unwrap_or_default()
-        });
+        let outcome =
+            Memo::new(move |_| self.database.read().as_ref().map_or_default(round::outcome));
         let offers_cure = move || {
             outcome.read().class == "fault"
                 && self.level.get() != SERIALIZABLE

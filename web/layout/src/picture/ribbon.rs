@@ -63,7 +63,7 @@ pub(super) fn ribbons(model: &ClusterModel, nodes: &[NodeBox]) -> Vec<Shape> {
     // The election with which every run begins is no fault.
     let has_crash = nodes.iter().any(|end| end.node.is_down);
     let shape = |(index, ribbon): (usize, &Ribbon<'_>)| {
-        let hue = ribbon.shard.map(hue_class).unwrap_or_default();
+        let hue = ribbon.shard.map_or_default(hue_class);
         let shard = model.shards.iter().find(|shard| Some(shard.id) == ribbon.shard);
         let is_stalled = has_crash && shard.is_some_and(|shard| model.is_leaderless(shard));
         let is_lost = ribbon.rate > 0 && (ribbon.to.node.is_down || is_stalled);

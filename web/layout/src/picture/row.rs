@@ -124,7 +124,7 @@ pub(super) fn row(model: &ClusterModel, index: usize, status: Option<&Note>, gri
     shapes.extend(label.shapes(shard, status));
     Row {
         shard: shard.name(),
-        group: model.owner(shard).map(|group| group.name.clone()).unwrap_or_default(),
+        group: model.owner(shard).map_or_default(|group| group.name.clone()),
         class: format!("{} {}", hue_class(shard.id), status.map_or("", |note| note.tone.class())),
         description: Shard { status: status.cloned(), ..shard.clone() }.summary(),
         shapes,

@@ -178,7 +178,7 @@ impl Check<'_> {
         if self.negated || self.quantifier == Quantifier::Sometimes {
             return format!("; expected “{}”", self.text);
         }
-        let deadline = self.deadline().map(|time| format!(" within {time}")).unwrap_or_default();
+        let deadline = self.deadline().map_or_default(|time| format!(" within {time}"));
         format!("; expected {}{deadline}", self.bound(condition))
     }
 

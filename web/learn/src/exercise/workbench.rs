@@ -171,8 +171,9 @@ fn layout(bench: Workbench) -> AnyView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn every_repetition_changes_the_announcement_but_not_its_words() {
         let mut last = String::new();
         for _ in 0..3 {

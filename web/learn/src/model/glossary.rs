@@ -85,8 +85,9 @@ fn plural(noun: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn finds_the_longest_whole_term() {
         let source =
             "# G\n## Shard\n## Shard key\n## CAP\n## Replica\n```meta\naliases = ['copy']\n```";

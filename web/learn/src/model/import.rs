@@ -41,13 +41,14 @@ impl Import {
 mod tests {
     use super::*;
     use crate::model::work::MAX_PROGRAM_BYTES;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn export(id: &str, draft_bytes: usize) -> String {
         let work = Work { draft: Some("x".repeat(draft_bytes)), hints: 1, ..Work::NONE };
         Progress { programs: [(id.to_owned(), work)].into(), ..Progress::default() }.encode()
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn an_oversized_program_is_left_out() {
         let import =
             Import::new(&Progress::default(), &export("a", MAX_PROGRAM_BYTES + 1)).unwrap();
@@ -55,7 +56,7 @@ mod tests {
         assert_eq!(*import.merged.work("a"), Work { hints: 1, ..Work::NONE });
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn many_small_files_cannot_fill_the_storage() {
         let mut ids = 0..MAX_PROGRESS_BYTES / MAX_PROGRAM_BYTES;
         let result = ids.try_fold(Progress::default(), |own, id| {

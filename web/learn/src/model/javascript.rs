@@ -75,15 +75,16 @@ fn string_length(code: &str, quote: char) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn colors_only_what_is_outside_strings_and_comments() {
         let tokens = tokenize(r#"await disk.delete("a\"// b", n1, 20); // if"#);
         let colored = tokens.iter().filter(|token| token.class.is_some()).map(|token| token.text);
         assert_eq!(Vec::from_iter(colored), ["await", r#""a\"// b""#, "20", "// if"]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn unfinished_code_loses_no_text() {
         for code in ["", "'é", "\"\\", "/* →", "/*/", "`a\nb", "x → 'y\nz"] {
             assert_eq!(String::from_iter(tokenize(code).iter().map(|token| token.text)), code);

@@ -27,7 +27,7 @@ impl Library {
         let documents: BTreeMap<_, _> =
             files.into_iter().map(|(id, text)| (id, Document::parse(&text, gallery))).collect();
         let glossary = documents.get("glossary").and_then(|parsed| parsed.as_ref().ok());
-        Self { glossary: glossary.map(Glossary::new).unwrap_or_default(), documents }
+        Self { glossary: glossary.map_or_default(Glossary::new), documents }
     }
 
     pub(crate) fn get(&self, id: &str) -> Option<&Document> {

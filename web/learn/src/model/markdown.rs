@@ -127,15 +127,16 @@ fn is_safe(url: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn html_stays_text() {
         for html in ["<script>alert(1)</script>", "a <img src=x onerror=alert(1)>"] {
             assert_eq!(parse(html), [Node::Element("p", vec![Node::Text(html.into())])]);
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn keeps_only_safe_links() {
         let is_link = |url: &str| format!("{:?}", parse(&format!("[a]({url})"))).contains("Link");
         assert!(["#learn", "HTTPS://a.org", "https://raft.github.io"].into_iter().all(is_link));
@@ -144,12 +145,12 @@ mod tests {
         );
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn plain_text_separates_blocks() {
         assert_eq!(plain_text("*One*.\n\nTwo."), "One. Two.");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_list_keeps_its_first_number() {
         assert!(matches!(parse("3. x")[..], [Node::OrderedList(3, _)]));
     }

@@ -181,12 +181,13 @@ impl Progress {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn finished(path: &str) -> Progress {
         Progress { done: [path.into()].into(), last_step: Some(path.into()), ..Progress::default() }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn rejects_truncated_and_unrelated_files() {
         let json = finished("a").encode();
         assert_eq!(Progress::decode(&json), Some(finished("a")));
@@ -211,7 +212,7 @@ mod tests {
         library.step("lessons/a").unwrap()
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn progress_without_efforts_loads_and_follows_a_renamed_task() {
         let json =
             r#"{"done":["lessons/a/old"],"answers":{"lessons/a/old":{"n":"3"}},"last_step":null}"#;
@@ -221,7 +222,7 @@ mod tests {
         assert!(!finished("lessons/a/recap").is_complete(step.library, step.id));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn solution_counts_only_before_the_pass_and_survives_a_merge() {
         let step = task_step();
         let (mut solved, mut helped) = (finished(&step.path()), Progress::default());
@@ -232,14 +233,14 @@ mod tests {
         assert_eq!(solved.task_summary(step), "Solved · solution shown");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn merging_loses_no_step() {
         let mut progress = finished("a");
         progress.merge(finished("b"));
         assert_eq!((progress.done.len(), progress.last_step.as_deref()), (2, Some("a")));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_stale_copy_adopts_newer_answers_and_keeps_its_unsaved_ones() {
         let answered = |step: &str, first: &str, second: &str| {
             let answer = |setting: &str| Answer::from([("nodes".to_owned(), setting.to_owned())]);
@@ -252,7 +253,7 @@ mod tests {
         assert_eq!((progress.done.len(), progress.last_step.as_deref()), (2, Some("b")));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn resumes_past_complete_invalid_and_removed_lessons() {
         let lesson = "# L\n## One\n## Two\n## Task";
         let index = "# I\n## Track\n- a\n- b\n- c";

@@ -100,12 +100,13 @@ impl Work {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn work(draft: Option<&str>, solution: Option<&str>) -> Work {
         Work { draft: draft.map(Into::into), solution: solution.map(Into::into), ..Work::NONE }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn an_import_adds_a_solution_but_keeps_the_draft() {
         let mut local = work(Some("mine"), None);
         local.merge(work(Some("imported"), Some("solved")));
@@ -121,20 +122,20 @@ mod tests {
         work
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn the_latest_distinct_replaced_drafts_are_kept() {
         assert_eq!(with_replaced(&["a", "b", "b", "b"]).replaced, ["b", "a"]);
         assert_eq!(with_replaced(&["a", "b", "c", "a", "d"]).replaced, ["d", "a", "c"]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn an_import_displaces_no_replaced_draft() {
         let mut local = with_replaced(&["a", "b"]);
         local.merge(with_replaced(&["c", "d", "a"]));
         assert_eq!(local.replaced, ["b", "a", "d"]);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_pass_in_another_tab_keeps_an_unsaved_draft() {
         let mut local = work(Some("unsaved"), None);
         local.adopt_changes(&work(Some("old"), None), &work(Some("old"), Some("solved")));

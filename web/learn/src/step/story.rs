@@ -272,7 +272,7 @@ impl Story {
             self.go_to(beat + 1, /* is_played */ true);
         } else {
             let next = self.step.sibling(self.step.index + 1);
-            navigate(&href(&next.map(Step::path).unwrap_or_default()));
+            navigate(&href(&next.map_or_default(Step::path)));
         }
     }
 

@@ -118,8 +118,9 @@ fn json_string(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::json_string;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn escapes_special_characters() {
         assert_eq!(json_string("a\"b\\c\n\u{1}"), "\"a\\\"b\\\\c\\n\\u0001\"");
     }

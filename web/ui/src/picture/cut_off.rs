@@ -35,6 +35,7 @@ fn cut_off_side<'p>(partition: &'p NetworkPartitionView, machines: &[NodeId]) ->
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn assert_cut_off(side: &[u32], from: &[u32]) {
         let ids = |numbers: &[u32]| numbers.iter().copied().map(NodeId).collect::<Vec<_>>();
@@ -46,7 +47,7 @@ mod tests {
     }
 
     /// Nodes 1 to 3 are machines, and the others are clients.
-    #[test]
+    #[wasm_bindgen_test]
     fn clients_do_not_outnumber_machines() {
         assert_cut_off(&[1, 10, 11, 12], &[2, 3]);
         assert_cut_off(&[1, 10, 11, 12], &[]);

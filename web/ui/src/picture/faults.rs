@@ -114,15 +114,16 @@ fn title_within(node: &Node, side: &[NodeId]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_card_prefers_slow_links_and_does_not_warn_of_an_upgrade() {
         let links = HardwareFault::SlowLinks { percent: 2000 };
         assert_eq!(main_fault(&[HardwareFault::SlowCpu { percent: 200 }, links]), Some(links));
         assert_eq!(main_fault(&[HardwareFault::SlowCpu { percent: 25 }]), None);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn partition_counts_the_folded_clients_that_it_affects() {
         let nodes = [
             Node { id: 1, name: "n1".into(), ..Node::default() },
@@ -136,7 +137,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn partial_partition_separates_only_its_sides() {
         let mut partition =
             NetworkPartitionView { left: vec![NodeId(1)], right: vec![NodeId(2)], one_way: false };

@@ -53,8 +53,9 @@ impl Player {
 #[cfg(test)]
 mod tests {
     use super::Glide;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn slows_down_and_never_overshoots() {
         let mut glide = Glide { from: 100, to: 500, duration_ms: 1_000.0, elapsed_ms: 0.0 };
         assert_eq!(

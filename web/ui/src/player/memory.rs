@@ -15,22 +15,13 @@ const MEGABYTE: usize = 1_000_000;
 const LARGE_DEVICE_GIGABYTES: f64 = 4.0;
 
 /// Only counts, because an allocation refused at a hard limit would abort the page.
-#[cfg(target_arch = "wasm32")]
 #[global_allocator]
 static ALLOCATOR: cap::Cap<std::alloc::System> = cap::Cap::new(std::alloc::System, usize::MAX);
 
 /// The bytes that are allocated and not yet freed.
-#[cfg(target_arch = "wasm32")]
 #[must_use]
 pub fn bytes_in_use() -> usize {
     ALLOCATOR.allocated()
-}
-
-/// Native builds serve only unit tests, and count nothing.
-#[cfg(not(target_arch = "wasm32"))]
-#[must_use]
-pub fn bytes_in_use() -> usize {
-    0
 }
 
 /// The budget for this device. A phone's browser ends a large tab without warning, so a run has to

@@ -484,8 +484,9 @@ impl Player {
 #[cfg(test)]
 mod tests {
     use super::FrameState;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn views_of_the_run_avoid_the_frame_of_the_picture_but_do_not_starve() {
         let busy = FrameState { redraws_picture: true, ..FrameState::default() };
         assert!(FrameState::default().is_run_refresh_due(230.0, 220.0));
@@ -493,7 +494,7 @@ mod tests {
         assert!(busy.is_run_refresh_due(450.0, 220.0));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn actions_delay_playback_by_only_one_frame() {
         let mut state = FrameState { has_unpainted_action: true, ..FrameState::default() };
         assert!(!state.begin_advance(16.0));

@@ -142,8 +142,9 @@ impl Player {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn labels_update_even_if_every_frame_has_a_refresh() {
         let is_due_during_refresh = |now: f64| {
             RefreshState { refreshed_at: now, ..RefreshState::default() }.is_coarse_refresh_due(now)

@@ -94,8 +94,9 @@ impl Player {
 #[cfg(test)]
 mod tests {
     use super::SelectedItem;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn encoding_round_trips() {
         for selected in [
             SelectedItem::Node("a.n3".to_owned()),

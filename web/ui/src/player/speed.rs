@@ -50,15 +50,16 @@ pub fn should_throttle(was_throttled: bool, rate: f64, nodes: usize) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn formats_fractions_and_multiples() {
         assert_eq!(label(0), "1/1000×");
         assert_eq!(label(REAL_TIME_INDEX), "1×");
         assert_eq!(label(99), "1000×");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_long_run_plays_faster() {
         assert_eq!(SPEEDS[for_duration(20_000_000, 20.0)], 1.0);
         assert_eq!(SPEEDS[for_duration(2_000_000, 20.0)], 0.1);

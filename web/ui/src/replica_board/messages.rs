@@ -447,8 +447,9 @@ fn message_button(player: Player, flight: ReadSignal<Flight>) -> AnyView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn crowded_labels_move_apart_within_the_gutter() {
         let mut heights = [92.0, 20.0, 90.0, 91.0];
         spread(heights.iter_mut().collect(), 10.0);

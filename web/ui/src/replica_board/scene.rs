@@ -354,8 +354,9 @@ fn with_faults(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn clients_that_appear_together_differ_in_color() {
         for names in [["ann", "bob", "cyd"], ["c1", "c2", "c3"]] {
             let hues = names.map(client_hue);

@@ -92,8 +92,9 @@ fn tick_distance(length: u64) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn an_axis_is_rounded_outwards() {
         let axis = TimeAxis::covering(500_000, [460_000..760_000, 470_000..870_000].into_iter());
         assert_eq!(axis.micros, 400_000..900_000);

@@ -124,14 +124,15 @@ pub fn short_name(name: &str) -> &str {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn short_name_strips_cluster_prefix() {
         assert_eq!(short_name("a.n3"), "n3");
         assert_eq!(short_name("n3"), "n3");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn failed_requests_include_the_timeouts() {
         let counts = TroubleCounts { retries: 0, timeouts: 32, failures: 24 };
         assert_eq!(trouble_phrases(counts), ["32 timed out", "56 failed in all"]);

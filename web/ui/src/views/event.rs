@@ -155,6 +155,7 @@ pub fn CausalChain(player: Player, #[prop(into)] seq: Signal<u32>) -> impl IntoV
 mod tests {
     use super::*;
     use crate::player::session::{EventCategory, NodeId, Time};
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn event(seq: u32, text: &str) -> EventView {
         EventView {
@@ -170,13 +171,13 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn row_key_depends_on_content() {
         assert_eq!(row_key(&event(7, "crashes")), row_key(&event(7, "crashes")));
         assert_ne!(row_key(&event(7, "crashes")), row_key(&event(7, "starts")));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn collapses_repeated_events() {
         let chain = vec![
             event(1, "starts"),

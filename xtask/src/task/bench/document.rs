@@ -49,7 +49,7 @@ fn provenance(name: &str, run: &Run) -> String {
     let environment = &run.environment;
     let changes =
         if environment.has_uncommitted_changes { " **with uncommitted changes**" } else { "" };
-    let browser = run.browser.as_ref().map(|name| format!(", {name}")).unwrap_or_default();
+    let browser = run.browser.as_ref().map_or_default(|name| format!(", {name}"));
     let warning = environment.load_warning().map(|text| format!("\n**{text}**"));
     format!(
         "<sub>`cargo xtask bench {name}` on {}, at revision {}{changes}.\n{}{browser}.{}</sub>",

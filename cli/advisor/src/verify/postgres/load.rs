@@ -155,8 +155,8 @@ pub(super) fn copy(database: &mut Database, table: &Table, rows: &[Vec<Cell>]) -
     let mut writer = database.client.copy_in(&sql)?;
     for row in rows {
         // CSV quotes a field as SQL quotes an identifier, and an unquoted empty field is NULL.
-        let fields = columns()
-            .map(|(position, _)| row[position].as_deref().map(identifier).unwrap_or_default());
+        let fields =
+            columns().map(|(position, _)| row[position].as_deref().map_or_default(identifier));
         writeln!(writer, "{}", fields.collect::<Vec<_>>().join(","))?;
     }
     writer.finish()?;

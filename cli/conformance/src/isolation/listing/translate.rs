@@ -77,6 +77,6 @@ fn translate_update(rest: &str) -> String {
 
 fn translate_insert(sql: &str) -> Option<String> {
     let row = sql.strip_prefix("insert into test (id, value) values")?.trim();
-    let (id, value) = row.strip_prefix('(')?.strip_suffix(')')?.split_once(',')?;
+    let (id, value) = row.strip_circumfix('(', ')')?.split_once(',')?;
     Some(format!("insert {} = {}", row_key(id), value.trim()))
 }

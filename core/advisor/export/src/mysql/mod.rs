@@ -157,7 +157,7 @@ fn without_cast(expression: &str) -> &str {
 /// Removes the parentheses in which the importer puts a default of several tokens, as in `(now())`.
 /// If the two are no pair, as in `(1) + (2)`, the rest is unbalanced and so matches no constant.
 fn without_parentheses(expression: &str) -> &str {
-    expression.strip_prefix('(').and_then(|rest| rest.strip_suffix(')')).unwrap_or(expression)
+    expression.strip_circumfix('(', ')').unwrap_or(expression)
 }
 
 /// Translates a default that is a constant or the current time. Returns `None` for any other.
@@ -209,7 +209,7 @@ fn current_time(column: &Column) -> String {
 
 fn column(column: &Column) -> String {
     let not_null = if column.not_null { " NOT NULL" } else { "" };
-    let default = default(column).map(|value| format!(" DEFAULT {value}")).unwrap_or_default();
+    let default = default(column).map_or_default(|value| format!(" DEFAULT {value}"));
     let is_set_on_update =
         column.mysql_type.as_ref().is_some_and(|declared| declared.is_set_on_update);
     let on_update = if is_set_on_update {

@@ -218,7 +218,7 @@ fn coordinator_statements(plan: &Plan, servers: &[ServerOptions]) -> Vec<String>
 /// Registers a shard with the coordinator, and creates the schema for its foreign tables.
 fn server(shard: usize, options: &ServerOptions, use_remote_estimate: bool) -> [String; 3] {
     let ServerOptions { host, port, database, user, password } = options;
-    let password = password.as_ref().map(|text| format!(", password {text}")).unwrap_or_default();
+    let password = password.as_ref().map_or_default(|text| format!(", password {text}"));
     [
         format!(
             "CREATE SERVER shard_{shard} FOREIGN DATA WRAPPER postgres_fdw\n    \

@@ -168,7 +168,7 @@ fn before_the_move(advisor: &Advisor, share: LoadShare) -> String {
         "Plan for the tenant before the migration, which copies it to one of the shared shards. \
          That one then has {}{}. {need}.",
         describe_share(advisor, share),
-        size.map(|size| format!(", and stores {size} today")).unwrap_or_default()
+        size.map_or_default(|size| format!(", and stores {size} today"))
     )
 }
 

@@ -247,7 +247,7 @@ impl Format for StderrLog {
                 } else {
                     &mut self.unmarked_lines
                 };
-                append_line(field, line.strip_prefix('\t').unwrap_or(line))?;
+                append_line(field, line.trim_prefix('\t'))?;
             }
         }
         Ok(())

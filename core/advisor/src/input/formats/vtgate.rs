@@ -48,7 +48,7 @@ impl<'a> Entry<'a> {
         Some(Self {
             time: field(START_TIME_FIELD).filter(|time| starts_with_date(time))?,
             seconds: field(DURATION_FIELD)?,
-            sql: field(SQL_FIELD)?.strip_prefix('"')?.strip_suffix('"')?,
+            sql: field(SQL_FIELD)?.strip_circumfix('"', '"')?,
             variables: field(VARIABLES_FIELD)?,
             // In a log without session IDs, the client's address identifies the connection.
             session: field(SESSION_FIELD)

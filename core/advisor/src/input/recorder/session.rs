@@ -75,7 +75,7 @@ impl OpenTransaction {
         if self.bytes > MAX_TRANSACTION_BYTES {
             return;
         }
-        let mut bindings = event.bindings.map(|produce| produce()).unwrap_or_default();
+        let mut bindings = event.bindings.map_or_default(|produce| produce());
         let arguments = slots.iter().map(|slot| match slot {
             Slot::Literal(text) => Some(text.clone()),
             Slot::Placeholder(name) => bindings.remove(name),

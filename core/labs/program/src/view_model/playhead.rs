@@ -43,7 +43,7 @@ pub fn members(session: &Session, cluster: usize) -> Vec<MemberView> {
         let process = cluster.machine(id);
         // The variables of a client belong to the test, as in the node inspector.
         let inspected = process.filter(|_| member.role != ProgramRole::Client);
-        let inspection = inspected.map(Process::inspect).unwrap_or_default();
+        let inspection = inspected.map_or_default(Process::inspect);
         Some(MemberView {
             id,
             name: session.node_name(id),

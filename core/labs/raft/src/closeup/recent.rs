@@ -217,7 +217,7 @@ impl<'t> RecentEvents<'t> {
     }
 
     pub(super) fn received_votes(&self, node: NodeId) -> BTreeSet<NodeId> {
-        self.replicas.get(&node).map(|replica| replica.received_votes.clone()).unwrap_or_default()
+        self.replicas.get(&node).map_or_default(|replica| replica.received_votes.clone())
     }
 
     /// The sends with which each leader asked to have its latest read confirmed.

@@ -17,14 +17,14 @@ pub(super) const READ_QUESTION: &str = "am I still leader?";
 
 fn command(op: &Op) -> String {
     let key = op.key.text();
-    let new = op.value.as_ref().map(Value::short_label).unwrap_or_default();
+    let new = op.value.as_ref().map_or_default(Value::short_label);
     match op.kind {
         OpKind::Get => format!("read {key}"),
         OpKind::Put => format!("{key} = {new}"),
         OpKind::Delete => format!("delete {key}"),
         OpKind::Append => format!("{key} += {new}"),
         OpKind::Cas => {
-            let expected = op.expected.as_ref().map(Value::short_label).unwrap_or_default();
+            let expected = op.expected.as_ref().map_or_default(Value::short_label);
             format!("{key} = {new} if {expected}")
         }
         OpKind::Scan(_) => format!("scan from {key}"),

@@ -2,7 +2,7 @@
 //!
 //! `wipe` crashes a node and erases its disk. The metric `lost` counts acknowledged keys with no
 //! copy left, and `durable` requires that each key's highest acknowledged version is still stored.
-//! `scale::seeds(n, range)` yields `n` seeds in a quick test run and the whole range in a full one.
+//! `scale::seeds(n, range)` yields `n` seeds in a quick test run and more of the range in longer ones.
 //!
 //! `CrashSchedule` only crashes and wipes nodes. `RingFaultSchedule` mixes all `FAULT_KINDS`, and
 //! its `DiskLossMode` says how many disks may be lost at once: none, fewer than a key has replicas

@@ -295,7 +295,7 @@ impl Scene<'_> {
         KeyRow {
             key: key.text().into(),
             is_stored: stored.is_some(),
-            value: stored.map(|item| short_value(&item.value)).unwrap_or_default(),
+            value: stored.map_or_default(|item| short_value(&item.value)),
             old_values: superseded.map(|item| short_value(&item.value)).collect(),
             state,
         }

@@ -201,7 +201,7 @@ impl Impact {
 
     /// Whether `sql` names the affected relation, and also the column if there is one.
     pub(crate) fn is_named_in(&self, sql: &Sql) -> bool {
-        let relations = sql.statement().map(Relations::of).unwrap_or_default();
+        let relations = sql.statement().map_or_default(Relations::of);
         relations.stored.contains(self.relation.as_str())
             && self.column.as_ref().is_none_or(|column| !find_identifier(sql, column).is_empty())
     }

@@ -66,7 +66,7 @@ pub fn parse_quoted_sql(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<str>> {
             Span { start: end - last_char_len as u32, end }
         }
     };
-    let hint = error.hint.as_ref().map(|hint| format!("; {hint}")).unwrap_or_default();
+    let hint = error.hint.as_ref().map_or_default(|hint| format!("; {hint}"));
     reader.error_at(span, format!("{error}{hint}"), /* suggestion */ None);
     Err(ErrorReported)
 }

@@ -259,7 +259,7 @@ impl Gateway {
             let task = self.tasks.values().find(|task| {
                 task.origin.statement().is_some_and(|running| running.connection == *id)
             });
-            let blockers = task.map(|task| task.current_blockers()).unwrap_or_default();
+            let blockers = task.map_or_default(|task| task.current_blockers());
             if !blockers.is_empty() || self.engine.in_transaction_block(*id) {
                 let client = Rc::clone(&request.client);
                 transactions.push(OpenTransaction { client, blockers: blockers.to_vec() });

@@ -60,7 +60,7 @@ impl Gateway {
         let round = task.pending_round();
         let timeout = self.config.statement_timeout();
         Some(JobWaits {
-            unanswered: round.map(PendingRound::unresponsive).unwrap_or_default(),
+            unanswered: round.map_or_default(PendingRound::unresponsive),
             is_overdue: round.is_some_and(|round| now.since(round.started_at) >= timeout),
             leases: task.lease_wait.as_deref(),
         })

@@ -328,7 +328,7 @@ impl Exchange {
             answered_at: paired.inbound.arrived_at,
             has_unlisted_writes: is_modification || entries.count() > request_rows.len(),
             request_rows,
-            reply_rows: response.map(reply_rows).unwrap_or_default(),
+            reply_rows: response.map_or_default(reply_rows),
             is_refused: matches!(response, Some(ShardResponse::Failed(_))),
             checksum: match response {
                 Some(ShardResponse::Checksum(checksum)) => Some(*checksum),

@@ -81,9 +81,10 @@ pub fn stored_partitions(view: LabView<'_, Process>) -> Vec<TablePartition> {
 fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
     let size = |shard: &ShardStore| {
         let partition = shard.partition(&table.name);
-        partition
-            .map(|partition| PartitionSize { rows: partition.len() as u64, bytes: partition.bytes })
-            .unwrap_or_default()
+        partition.map_or_default(|partition| PartitionSize {
+            rows: partition.len() as u64,
+            bytes: partition.bytes,
+        })
     };
     let partitions: Vec<_> = shards.iter().map(|shard| shard.map(size)).collect();
     let rows = partitions.iter().flatten().map(|size| size.rows);

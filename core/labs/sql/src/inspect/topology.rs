@@ -108,7 +108,7 @@ impl ClusterState<'_> {
     }
 
     pub(super) fn shard_views(&self) -> Vec<ShardView> {
-        let ranges = self.catalog().map(|catalog| key_ranges(catalog)).unwrap_or_default();
+        let ranges = self.catalog().map_or_default(|catalog| key_ranges(catalog));
         let view = |shard: ShardId| ShardView {
             key_ranges: ranges
                 .iter()
@@ -116,7 +116,7 @@ impl ClusterState<'_> {
                 .map(|range| range.text.clone())
                 .collect(),
             last_move: self.view.lab_metrics().and_then(|metrics| metrics.last_move(shard)),
-            group: self.group_of(shard).map(group_name).unwrap_or_default(),
+            group: self.group_of(shard).map_or_default(group_name),
             rows: self.shard(shard).map(ShardStore::row_count),
             is_merged: self
                 .catalog()

@@ -210,7 +210,7 @@ impl TableVersions {
         let number = chain.row_id / PAGE_ROWS;
         // The tree gives up its reference, so that the page is copied only if a clone shares it.
         let taken = self.pages.put((number, Rc::default()));
-        let mut page = taken.map(|(_, page)| page).unwrap_or_default();
+        let mut page = taken.map_or_default(|(_, page)| page);
         let result = update(Rc::make_mut(&mut page));
         if page.heads.is_empty() {
             self.pages.delete(&number);

@@ -60,7 +60,7 @@ impl FeedLag {
         self.peak = self.peak.max(self.lag(at));
         let mut old = core::mem::take(&mut self.feeds);
         for FeedPosition { name, table, cursor } in metadata.feeds() {
-            let mut commits = old.remove(name).map(|backlog| backlog.commits).unwrap_or_default();
+            let mut commits = old.remove(name).map_or_default(|backlog| backlog.commits);
             let consumed =
                 commits.iter_from(0).take_while(|commit| commit.timestamp <= cursor).count();
             commits.drop_front(consumed);

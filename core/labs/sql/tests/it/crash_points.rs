@@ -59,7 +59,7 @@ fn with_crashes(base: &str, times: &[u64]) -> Vec<String> {
             scenarios.push(format!("{base}at {time}us crash {role}\n{restart}"));
         }
     }
-    let sample: Vec<String> = scenarios.into_iter().step_by(scale::step(97, 1)).collect();
+    let sample: Vec<String> = scenarios.into_iter().step_by(scale::step(97, 11)).collect();
     println!("{} crashes at {} points", sample.len(), times.len());
     sample
 }

@@ -172,7 +172,7 @@ fn sample_faults<'m>(setting: &Setting, messages: &'m [SentMessage]) -> Vec<Faul
                 .extend(setting.quick_control_delays_ms.iter().map(with_delay(Fault::Duplicate)));
         }
     }
-    match scale::step(setting.quick_step, 1) {
+    match scale::step(setting.quick_step, /* full */ 11) {
         1 => all,
         step => all.into_iter().step_by(step).chain(control).collect(),
     }

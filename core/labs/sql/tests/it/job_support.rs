@@ -110,7 +110,7 @@ pub(crate) fn listed_jobs(session: &Session) -> Vec<ListedJob> {
             [0, 1, 2].map(|column| row[column].to_text(Dialect::Postgres));
         ListedJob { id: id.parse().expect("a job number"), description, state }
     };
-    reply.map(|reply| reply.rows.iter().map(parse).collect()).unwrap_or_default()
+    reply.map_or_default(|reply| reply.rows.iter().map(parse).collect())
 }
 
 pub(crate) fn job_state(session: &Session, id: u32) -> Option<String> {

@@ -6,7 +6,7 @@
 //! another replica. `cluster` explains the rest of the notation.
 //!
 //! Upper-case words such as `TOPOLOGY` are placeholders that the tests replace.
-//! `scale::seeds(n, range)` yields `n` seeds in a quick run and the range in a full one.
+//! `scale::seeds(n, range)` yields `n` seeds in a quick run and more of the range in longer ones.
 
 use std::fmt::Write as _;
 

@@ -160,7 +160,7 @@ pub(super) fn runs(tree: &Lsm, files: &Files, read_key: Option<Key>) -> Vec<Sort
     if tree.flush_progress().is_some() {
         runs.push(in_memory(RunPlace::Frozen, &frozen_entries(files, &active)));
     }
-    let inputs = tree.compaction_plan().map(|plan| plan.inputs.as_slice()).unwrap_or_default();
+    let inputs = tree.compaction_plan().map_or_default(|plan| plan.inputs.as_slice());
     for (level, level_runs) in tree.levels().runs_by_level.iter().enumerate() {
         let place = RunPlace::Level(level);
         if level_runs.is_empty() {

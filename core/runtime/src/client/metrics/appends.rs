@@ -185,7 +185,7 @@ impl AppendChecker {
         now: Time,
     ) -> bool {
         let result = text_of(&item.value);
-        let base = result.strip_suffix(suffix).unwrap_or(&result);
+        let base = result.trim_suffix(suffix);
         let dropped = match self.newest.get(&item.key.position()) {
             None => None,
             // An unacknowledged put or delete may have replaced all earlier writes.

@@ -144,7 +144,6 @@ fn introduced_names(scenario: &Scenario) -> Vec<String> {
 }
 
 /// The names that a command uses, excluding those that it declares.
-#[must_use]
 pub fn referenced_names(command: &Command) -> Box<dyn Iterator<Item = &str> + '_> {
     match command {
         Command::Crash(names)

@@ -71,7 +71,7 @@ pub(super) fn parse_slowdown_percent(reader: &mut Reader<'_, '_>) -> ParseResult
         return Ok(100);
     }
     let word = reader.word("a slowdown factor, such as `5x`")?;
-    let factor = parse_quantity(word.strip_suffix('x').unwrap_or(word));
+    let factor = parse_quantity(word.trim_suffix('x'));
     match factor.map(|factor| (factor.unit, factor.millionths / MILLIONTHS_PER_HUNDREDTH as i64)) {
         Some((Unit::Unitless, hundredths @ 1..=MAX_SLOWDOWN_PERCENT)) => Ok(hundredths as u32),
         _ => reader.expected("a slowdown factor, such as `5x`"),

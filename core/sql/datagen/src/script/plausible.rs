@@ -111,7 +111,7 @@ fn numbered_text(table: &str, column: &str) -> String {
 }
 
 fn singular(noun: &str) -> String {
-    let regular = || noun.strip_suffix('s').unwrap_or(noun).into();
+    let regular = || noun.trim_suffix('s').into();
     noun.strip_suffix("ies").map_or_else(regular, |stem| format!("{stem}y"))
 }
 

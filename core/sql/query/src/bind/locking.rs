@@ -201,7 +201,7 @@ fn check_clauses(locks: &[LockingClause], items: &[&TableRef]) -> SqlResult<Lock
             format!("relation \"{}\" in locking clause not found in FROM clause", name.text);
         return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
     }
-    let policy = locks.first().map(|lock| lock.wait_policy).unwrap_or_default();
+    let policy = locks.first().map_or_default(|lock| lock.wait_policy);
     match locks.iter().find(|lock| lock.wait_policy != policy) {
         Some(lock) => Err(not_allowed_with(lock.span, "different wait policies")),
         None => Ok(policy),

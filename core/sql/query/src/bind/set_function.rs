@@ -222,7 +222,7 @@ impl Binder<'_> {
             &self.memory,
         );
         self.resolve_unknown_types(&plan);
-        let function = calls.first().map(|call| self.default_column_name(call)).unwrap_or_default();
+        let function = calls.first().map_or_default(|call| self.default_column_name(call));
         let name = source.alias.as_ref().map_or(&function, |alias| &alias.text);
         // The alias also names a function's only column, unless the function declares another name.
         // For example, the column of `unnest(a) AS t` is `t`, but that of

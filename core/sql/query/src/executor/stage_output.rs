@@ -22,7 +22,6 @@ pub struct RowBlock {
 }
 
 impl RowBlock {
-    #[must_use]
     pub fn rows(&self) -> impl ExactSizeIterator<Item = &[Value]> {
         (0..self.len).map(|pos| &self.values[pos * self.width..][..self.width])
     }

@@ -16,7 +16,7 @@ const OFFSET_LIMIT_SECONDS: u64 = 7 * 24 * 3_600;
 /// Returns the zone as SHOW prints it if `value` stands for UTC, and `None` for any other zone.
 /// Fails on an interval that is not a valid offset.
 pub(super) fn canonical_utc(value: &str) -> SqlResult<Option<&'static str>> {
-    let interval = value.strip_prefix("INTERVAL '").and_then(|rest| rest.strip_suffix('\''));
+    let interval = value.strip_circumfix("INTERVAL '", '\'');
     let is_zero_offset = match interval {
         Some(interval) => offset_seconds(interval)? == 0,
         None => value.parse() == Ok(0.0_f64),

@@ -306,7 +306,7 @@ impl<'a> Walker<'a> {
 
     /// The sources of the innermost scope.
     pub(super) fn sources(&self) -> &[Source] {
-        self.scopes.last().map(Vec::as_slice).unwrap_or_default()
+        self.scopes.last().map_or_default(Vec::as_slice)
     }
 
     /// The source and the term of a column name, searching from the innermost query outwards.

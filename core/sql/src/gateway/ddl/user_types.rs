@@ -66,9 +66,8 @@ impl SessionContext<'_> {
             }
         };
         let defined_id = definition.as_ref().map(|user_type| user_type.id);
-        let tables = definition
-            .map(|user_type| install_type(&mut catalog, user_type.into()))
-            .unwrap_or_default();
+        let tables =
+            definition.map_or_default(|user_type| install_type(&mut catalog, user_type.into()));
         // Views keep their syntax trees, so they still use any old name of a type or label.
         if matches!(statement.action, TypeAction::Alter(..))
             && let Some(view) = self.view_broken_by(&catalog)?

@@ -136,8 +136,7 @@ impl SessionContext<'_> {
             Statement::OnShard(..) => SubstatementMode::Reject,
             _ => SubstatementMode::Run,
         };
-        let results =
-            txn.compound.as_ref().map(|compound| compound.results.clone()).unwrap_or_default();
+        let results = txn.compound.as_ref().map_or_default(|compound| compound.results.clone());
         // The binder finds the known results in the working catalog, and leaves there its request
         // for one that is missing.
         self.gateway.catalog.substatements =

@@ -45,7 +45,7 @@ impl Parts<'_> {
             while let Some((before, after)) = part.split_once(quote) {
                 joined += before;
                 joined.push(quote);
-                part = after.strip_prefix(quote).unwrap_or(after);
+                part = after.trim_prefix(quote);
             }
             joined += part;
         }

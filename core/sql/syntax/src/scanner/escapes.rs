@@ -110,7 +110,7 @@ pub fn unescape(mut rest: &str) -> String {
         bytes.extend(byte.filter(|byte| *byte != 0));
     }
     bytes.extend(rest.bytes());
-    String::from_utf8_lossy(&bytes).into_owned()
+    String::from_utf8_lossy_owned(bytes)
 }
 
 /// Expands the content of a MySQL string, which has no numeric escapes except `\0`.

@@ -37,7 +37,7 @@ fn query_rows(cluster: &mut Cluster, sql: &str) -> Vec<String> {
 
 fn try_query_rows(cluster: &mut Cluster, sql: &str) -> shardlab_sql_value::SqlResult<Vec<String>> {
     let replies = cluster.run(sql)?;
-    let rows = replies.last().map(|reply| reply.rows.clone()).unwrap_or_default();
+    let rows = replies.last().map_or_default(|reply| reply.rows.clone());
     let format_value = |cell: &shardlab_sql_value::Value| match cell {
         shardlab_sql_value::Value::Null => "-".to_string(),
         value => value.to_text(cluster.gateway().settings.dialect),

@@ -113,7 +113,7 @@ impl Array {
         };
         let shape =
             |item: &Value| item.as_array().map_or(Vec::new(), |array| array.dimensions.clone());
-        let inner = items.first().map(shape).unwrap_or_default();
+        let inner = items.first().map_or_default(shape);
         if items.iter().any(|item| shape(item) != inner) {
             return Err(subscript_error("sub-arrays must have matching dimensions"));
         }

@@ -67,7 +67,7 @@ pub(super) fn parse_zone(name: &str) -> InputResult<Zone> {
 
     // A POSIX offset is any letters, an optional sign, and hours of one or two digits.
     let offset = &name[skip(name, 0, u8::is_ascii_alphabetic, "")..];
-    let digits = offset.strip_prefix(['+', '-']).unwrap_or(offset);
+    let digits = offset.trim_prefix(['+', '-']);
     match (skip(digits, 0, u8::is_ascii_digit, ""), parse_offset(digits)) {
         (1 | 2, Ok(micros)) => {
             Ok(Zone::Fixed(if offset.starts_with('-') { micros } else { -micros }))

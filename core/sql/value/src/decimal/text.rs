@@ -44,7 +44,7 @@ impl Decimal {
     pub fn parse(text: &str) -> SqlResult<Option<Self>> {
         let text = text.trim();
         let negative = text.starts_with('-');
-        let unsigned_text = text.strip_prefix(['+', '-']).unwrap_or(text);
+        let unsigned_text = text.trim_prefix(['+', '-']);
         let (number, exponent) = match unsigned_text.split_once(['e', 'E']) {
             Some((number, exponent)) => (number, Some(exponent)),
             None => (unsigned_text, None),
@@ -60,7 +60,7 @@ impl Decimal {
         let exponent = match exponent {
             None => 0,
             Some(exponent) => {
-                let exponent_digits = exponent.strip_prefix(['+', '-']).unwrap_or(exponent);
+                let exponent_digits = exponent.trim_prefix(['+', '-']);
                 if exponent_digits.is_empty() || !is_digits(exponent_digits) {
                     return Ok(None);
                 }

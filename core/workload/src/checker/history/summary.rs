@@ -89,7 +89,7 @@ impl Summary {
                 Access::Read { key, version } if key == id.key => Some(version),
                 _ => None,
             });
-            let mut row = self.rows.get(&id).map(|(_, row)| row.clone()).unwrap_or_default();
+            let mut row = self.rows.get(&id).map_or_default(|(_, row)| row.clone());
             row.is_list = matches!(access, Access::Append { .. });
             let end_seq = attempt.last_seq();
             row.insert(RetiredWrite { txn, phase, begin_seq, end_seq, outcome, replaced });

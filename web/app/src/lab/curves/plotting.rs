@@ -200,8 +200,9 @@ pub(super) fn has_nonzero(plot: &Plot) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_sweep_plots_its_claim_against_a_named_axis() {
         let text = include_str!("../../../../../static/scenarios/commit/commit-participants.lab");
         let scenario = shardlab::scenario::parse(shardlab::LABS, text).scenario;

@@ -80,8 +80,9 @@ pub(super) fn describe_problem(variant: &VariantResult) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn invalid_and_truncated_variants_are_explained() {
         let mut variant = VariantResult {
             value: "50".to_owned(),

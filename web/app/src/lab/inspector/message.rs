@@ -38,7 +38,7 @@ impl Message {
         let details = snapshot.in_flight.iter().find(|message| message.seq == seq)?.clone();
         let name = |id: NodeId| {
             let node = snapshot.nodes.iter().find(|node| node.id == id);
-            node.map(|node| node.name.clone()).unwrap_or_default()
+            node.map_or_default(|node| node.name.clone())
         };
         Some(Self { sender: name(details.from), receiver: name(details.to), details })
     }

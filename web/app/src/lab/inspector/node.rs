@@ -25,11 +25,10 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
         snapshot.nodes.iter().find(|node| node.name == node_name).cloned()
     });
     let metric_rows = Memo::new(move |_| {
-        node_snapshot
-            .with(|node_snapshot| node_snapshot.as_ref().map(node_metric_rows).unwrap_or_default())
+        node_snapshot.with(|node_snapshot| node_snapshot.as_ref().map_or_default(node_metric_rows))
     });
     let state_rows = Memo::new(move |_| {
-        node_snapshot.with(|node| node.as_ref().map(|node| node.state.clone()).unwrap_or_default())
+        node_snapshot.with(|node| node.as_ref().map_or_default(|node| node.state.clone()))
     });
     let lab_details = Memo::new(move |_| {
         node_snapshot.with(|node_snapshot| {

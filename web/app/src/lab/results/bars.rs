@@ -141,8 +141,9 @@ fn seed_links(metric: &str, cluster: &str, range: &SeedRange<'_>) -> impl IntoVi
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn mean_skips_clusters_without_the_metric() {
         let cell =
             |millionths| MetricCell { millionths, is_present: true, ..MetricCell::default() };

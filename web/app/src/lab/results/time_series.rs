@@ -81,8 +81,9 @@ fn points(series: &SeriesView, frontier: Time) -> Vec<PlotPoint> {
 mod tests {
     use super::*;
     use shardlab_ui::player::session::Duration;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn the_last_point_is_not_in_the_future() {
         let series = SeriesView {
             bucket_width: Duration(100),

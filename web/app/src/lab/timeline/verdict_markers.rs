@@ -115,8 +115,9 @@ pub(super) fn VerdictMarks(
 mod tests {
     use super::*;
     use shardlab_ui::player::session::Time;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn verdict_markers_do_not_overlap() {
         let mark = |at, text: &str| MarkerView {
             at: Time(at),

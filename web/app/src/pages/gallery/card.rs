@@ -98,8 +98,9 @@ fn variants_label(variants: usize, bugs: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn label_omits_empty_groups() {
         assert_eq!(variants_label(1, 2), "1 variant and 2 planted bugs");
         assert_eq!(variants_label(0, 1), "1 planted bug");

@@ -184,13 +184,14 @@ impl Document {
 mod tests {
     use super::super::topics;
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn find(query: &str) -> Vec<&'static str> {
         let filter = GalleryFilter { query: query.to_owned(), ..GalleryFilter::default() };
         filter.search().iter().map(|example| example.main.name).collect()
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn common_queries_find_their_scenarios_in_the_first_row() {
         for (query, expected) in [
             ("sharding", "four-to-five"),
@@ -216,25 +217,25 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn matching_variant_leads_its_card() {
         assert_eq!(find("unlogged prepare")[0], "commit-bug-unlogged");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn words_match_as_prefixes_but_abbreviations_do_not() {
         assert_eq!(find("deadl")[0], "txn-deadlock");
         assert!(find("OCC").iter().all(|name| name.starts_with("txn-")));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn every_term_must_match() {
         assert_eq!(find(" vs ?").len(), topics::examples().count());
         assert!(find("lease clock").len() < find("clock").len());
         assert!(find("lease İß→分片").is_empty());
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn filters_by_level_and_duration() {
         for level in [Level::Basics, Level::Intermediate, Level::Advanced] {
             let found = GalleryFilter { level: Some(level), ..GalleryFilter::default() }.search();

@@ -67,8 +67,9 @@ pub fn examples() -> impl Iterator<Item = &'static Example> {
 mod tests {
     use super::super::HEADERS;
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn every_scenario_is_on_one_card() {
         for ScenarioHeader { name, .. } in HEADERS {
             let listed =
@@ -77,7 +78,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn outline_names_only_existing_scenarios() {
         let cards = OUTLINE.lines().filter(|line| !line.starts_with('#'));
         for name in cards.flat_map(str::split_whitespace) {
@@ -85,7 +86,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn planted_bugs_are_variants() {
         for Example { main, .. } in examples() {
             assert!(!main.has_planted_bug(), "{} has its own card", main.name);

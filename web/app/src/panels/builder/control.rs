@@ -107,7 +107,7 @@ fn hot_key_row(
 ) -> Option<AnyView> {
     let ControlView { label, hot_key, .. } = control.get_untracked();
     let placeholder = format!("e.g. {}", hot_key?.example());
-    let key = move || control.get().hot_key.map(|input| input.key).unwrap_or_default();
+    let key = move || control.get().hot_key.map_or_default(|input| input.key);
     let enter = move |event: Event| {
         let Some(input) = control.get_untracked().hot_key else { return };
         let field = event_target::<HtmlInputElement>(&event);

@@ -159,8 +159,8 @@ fn FormSection(
     quick_settings: Memo<Vec<Setting>>,
 ) -> impl IntoView {
     let title = section.get_untracked().map_or("", |section| section.title);
-    let detail = move || section.get().map(|section| section.detail).unwrap_or_default();
-    let controls = move || section.get().map(|section| section.controls).unwrap_or_default();
+    let detail = move || section.get().map_or_default(|section| section.detail);
+    let controls = move || section.get().map_or_default(|section| section.controls);
     let control = move |label| {
         Memo::new(move |_| {
             controls().into_iter().find(|control| control.label == label).unwrap_or_default()

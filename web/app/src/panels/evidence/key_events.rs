@@ -105,8 +105,9 @@ pub fn KeyEvents(player: Player) -> impl IntoView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_a_bare_null_is_explained() {
         assert_eq!(explain_null("c2 null"), "c2 read no value (null)");
         assert_eq!(explain_null("c2 put x null"), "c2 put x null");

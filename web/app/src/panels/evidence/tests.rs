@@ -9,6 +9,7 @@ use shardlab_worker::parameter_sweep::{Metric, VariantResult};
 use super::claims::{MeasuredClaim, measure};
 use super::frame::frame;
 use super::key_events::quoted_events;
+use wasm_bindgen_test::wasm_bindgen_test;
 
 const STALE_APPEND: &str =
     include_str!("../../../../../static/scenarios/raft/raft-bug-stale-append.lab");
@@ -21,7 +22,7 @@ fn run(text: &str) -> Session {
     session
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn a_violation_is_held_when_and_where_it_happens() {
     let session = run(STALE_APPEND);
     let frame = frame(&session).unwrap();
@@ -31,14 +32,14 @@ fn a_violation_is_held_when_and_where_it_happens() {
     assert_eq!(frame.view, StageMode::Nodes);
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn a_written_moment_and_view_win_but_stay_within_the_run() {
     let session = run(&format!("{STALE_APPEND}evidence at 9s, view messages\n"));
     let frame = frame(&session).unwrap();
     assert_eq!((frame.at, frame.view), (session.end(), StageMode::Messages));
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn claims_of_one_metric_share_a_scale() {
     let claim = |label: &str, value: &str, percent| MeasuredClaim::Metric {
         label: label.to_owned(),
@@ -49,7 +50,7 @@ fn claims_of_one_metric_share_a_scale() {
     assert_eq!(measure(&run(TWO_RINGS), &[]), [claim("Few", "10", 25), claim("Many", "40", 100)]);
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn claims_do_not_hide_a_failed_expectation() {
     assert!(measure(&run(&format!("{TWO_RINGS}expect keys(a) = 3\n")), &[]).is_empty());
 }
@@ -64,13 +65,13 @@ fn values(claims: Vec<MeasuredClaim>) -> Vec<String> {
 
 const FAILOVER: &str = "raft 3 nodes\nat 50ms campaign n1\nat 1s crash n1\nend 3s\n";
 
-#[test]
+#[wasm_bindgen_test]
 fn a_claim_can_show_an_earlier_value() {
     let claims = r#"evidence "Before" elections at 900ms, "After" elections"#;
     assert_eq!(values(measure(&run(&format!("{FAILOVER}{claims}")), &[])), ["1", "2"]);
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn a_claim_about_a_variant_never_shows_the_base_run() {
     let claims = r#"evidence "Few" keys with 20, "Many" keys with 40"#;
     let session = run(&format!("ring 1 nodes\nload 10 keys\nvary keys 20 40\nend 1s\n{claims}"));
@@ -85,7 +86,7 @@ fn a_claim_about_a_variant_never_shows_the_base_run() {
     assert_eq!(values(measure(&session, &[finished])), ["20", "…"]);
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn only_events_that_occurred_are_quoted() {
     let lines = r#"at 1s caption "n2 crashes"
 evidence "Real" event "n1 crashes" from 1s, "Only narrated" event "n2 crashes" from 1s

@@ -54,7 +54,7 @@ pub(super) fn history_diagram(
 ) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let size = use_element_size(node);
-    let bars = Memo::new(move |_| report.get().map(|report| report.bars).unwrap_or_default());
+    let bars = Memo::new(move |_| report.get().map_or_default(|report| report.bars));
     let layout = Memo::new(move |_| {
         let bars = bars.read();
         let width = plot_width(bars.len(), size.get().width);

@@ -467,8 +467,9 @@ fn ImportForm(state: HistoryState) -> impl IntoView {
 mod tests {
     use super::*;
     use shardlab_layout::history::SelectableKey;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_the_violated_key_shows_the_counterexample() {
         let listed = |key: &str| SelectableKey { label: key.to_owned(), operation_count: 2 };
         let report = |key: &str| HistoryReport {

@@ -27,7 +27,7 @@ pub(super) fn slider(
         draft.get().unwrap_or(in_force)
     };
     let choice = move || setting.get().control.choices.into_iter().nth(position());
-    let text = move || choice().map(|choice| choice.label).unwrap_or_default();
+    let text = move || choice().map_or_default(|choice| choice.label);
     let last_stop = move || setting.read().control.choices.len().saturating_sub(1).max(1);
     let on_move = move |event: Event| {
         move_count.update_value(|count| *count += 1);

@@ -244,8 +244,9 @@ fn lifelines(snapshot: &Snapshot) -> Vec<Lifeline> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn many_clients_leave_room_for_the_servers() {
         let reads: Vec<_> = (1..=30).map(|client| format!("at 1s c{client}: get x")).collect();
         let text = format!("raft 3 nodes\n{}\nend 2s", reads.join("\n"));

@@ -51,8 +51,9 @@ pub(super) fn place<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn labels_of_coinciding_arrows_move_apart_until_no_room_is_left() {
         let arrows =
             (0..9).map(|_| ("read", MessageSegment { x1: 50.0, y1: 0.0, x2: 50.0, y2: 64.0 }));

@@ -4,6 +4,7 @@ use shardlab::LABS;
 use shardlab::session::Limits;
 
 use super::*;
+use wasm_bindgen_test::wasm_bindgen_test;
 
 const CLUSTERS: &str = "end 1s\nmodulo a: 1 nodes\nring b: 1 nodes\nload 10 keys \"k:{n}\"";
 
@@ -14,7 +15,7 @@ fn run(expectations: &[&str]) -> Vec<Finding> {
     findings(&session)
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn only_true_and_exercised_expectations_hold_so_far() {
     let clusters = CLUSTERS.replace("end 1s", "end never");
     let text = format!("{clusters}\nexpect keys(a) = 10\nexpect keys(a) = 3\nexpect fresh");
@@ -25,7 +26,7 @@ fn only_true_and_exercised_expectations_hold_so_far() {
     assert_eq!(["keys(a) = 10", "keys(a) = 3", "fresh"].map(holds), [true, false, false]);
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn sentences_report_what_happened() {
     let cases = [
         ("lost(a) = 0", "Modulo lost no keys."),
@@ -46,7 +47,7 @@ fn sentences_report_what_happened() {
     }
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn design_reads_problem_cure_cost_unless_an_expectation_fails() {
     let roles = |last| {
         let all = run(&["lost = 0\ntags design", "keys(a) = 10", "keys(b) = 10", last]);
@@ -56,7 +57,7 @@ fn design_reads_problem_cure_cost_unless_an_expectation_fails() {
     assert!(roles("lost = 1").is_empty());
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn highlights_put_failures_first_and_skip_repetition() {
     let selected = highlights(run(&["durable", "keys(a) = 10", "keys(b) = 10", "lost = 1"]));
     let texts: Vec<_> = selected.iter().map(|finding| &finding.verdict.text).collect();
@@ -75,7 +76,7 @@ fn quorum_run(quorums: &str, expectations: &str) -> Session {
     session
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn a_stale_read_is_one_violation_with_or_without_an_expectation() {
     let session = quorum_run("read 1, write 1", "");
     let unasked = violation::violations(&session);
@@ -84,7 +85,7 @@ fn a_stale_read_is_one_violation_with_or_without_an_expectation() {
     assert_eq!(violation::violations(&quorum_run("read 1, write 1", "expect fresh")), unasked);
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn a_missed_target_is_no_violation() {
     let session = quorum_run("read 2, write 2", "expect p99 < 1us");
     assert_eq!(violation::violations(&session), []);
@@ -92,7 +93,7 @@ fn a_missed_target_is_no_violation() {
     assert!(confirmed.is_some_and(|status| status.detail.contains("reads checked")));
 }
 
-#[test]
+#[wasm_bindgen_test]
 fn stale_reads_are_past_only_after_a_quiet_period() {
     let stale = violation::violations(&quorum_run("read 1, write 1", ""));
     assert!(!violation::have_stopped(&stale, 2_000_000));

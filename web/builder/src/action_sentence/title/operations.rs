@@ -108,7 +108,7 @@ impl Namer<'_> {
                 if arguments.len() > MAX_WORKLOAD_CHARS || arguments.ends_with(',') =>
             {
                 let pace = arguments.split([' ', ',']).find(|word| word.ends_with("/s"));
-                let rest = pace.map(|pace| format!(" at {pace}")).unwrap_or_default();
+                let rest = pace.map_or_default(|pace| format!(" at {pace}"));
                 Phrase::with_rest(Load, "started", "a new workload", &rest)
             }
             "workload" | "change-workload" => set(Load, "the workload"),

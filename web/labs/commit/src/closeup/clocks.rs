@@ -102,9 +102,7 @@ fn timestamp_lane(
         title: title.to_owned(),
         class,
         time: timestamp.map(|timestamp| timestamp.physical.0),
-        value: timestamp
-            .map(|timestamp| format_timestamp(timestamp, precision))
-            .unwrap_or_default(),
+        value: timestamp.map_or_default(|timestamp| format_timestamp(timestamp, precision)),
         ..Lane::default()
     }
 }
@@ -232,6 +230,7 @@ pub(super) fn chart(player: Player, clocks: &ClocksView) -> AnyView {
 mod tests {
     use super::*;
     use shardlab_ui::player::session::{Duration, Time};
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn clocks(reading: ClockReading) -> ClocksView {
         ClocksView {
@@ -244,14 +243,14 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_clock_just_beyond_a_small_bound_states_its_error() {
         let clocks = clocks(ClockReading { node: "n1".into(), wall: Time(100_440), hybrid: None });
         let lane = &lanes(&clocks, &CloseupOptions::default())[1];
         assert_eq!((lane.class, lane.remark.as_str()), ("fault", "0.44 ms fast"));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn the_axis_covers_a_hybrid_clock() {
         let hybrid = Some(Timestamp { physical: Time(300_000), logical: 1 });
         let clocks = clocks(ClockReading { node: "n1".into(), wall: Time(100_000), hybrid });

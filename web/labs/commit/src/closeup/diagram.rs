@@ -66,9 +66,8 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
         let messages = rows.filter(|row| matches!(row.kind, RowKind::Message { .. }));
         messages.map(|row| (row.seq, row.label)).collect()
     });
-    let flights = Memo::new(move |_| {
-        events.get().map(|events| flight_progress(player, &events)).unwrap_or_default()
-    });
+    let flights =
+        Memo::new(move |_| events.get().map_or_default(|events| flight_progress(player, &events)));
     let drawing = Memo::new(move |_| {
         let flights = flights.get();
         let Some(events) = events.get() else { return Drawing::default() };
@@ -109,10 +108,7 @@ pub(super) fn diagram(scene: Scene) -> AnyView {
     };
     let spots = move || {
         let size = size.get();
-        events
-            .get()
-            .map(|events| hotspots(player, &events, &drawing.read(), size))
-            .unwrap_or_default()
+        events.get().map_or_default(|events| hotspots(player, &events, &drawing.read(), size))
     };
     view! {
         <div class="sequence sequence-frame" class:narrow=is_narrow node_ref=container>

@@ -104,8 +104,9 @@ fn write_record(version: &PercolatorVersion) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn audit_skips_a_version_that_committed_after_its_timestamp() {
         let version = |balance, start_ts, commit_ts| PercolatorVersion {
             balance,

@@ -34,10 +34,11 @@ fn is_received_by(kind: RowKind, node: NodeId) -> bool {
 #[cfg(test)]
 mod tests {
     use shardlab_lab_commit::sequence::Tone;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     use super::*;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn node_knows_only_messages_that_have_reached_it() {
         let message = |delivery| RowKind::Message { to: NodeId(2), tone: Tone::Neutral, delivery };
         assert!(is_received_by(message(Delivery::Delivered), NodeId(2)));

@@ -42,8 +42,9 @@ pub(super) fn span_started_by(kind: RowKind) -> Option<Span> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_a_logged_lock_survives_a_crash() {
         for is_logged in [false, true] {
             let step = RowKind::Step { lock: Some(LockChange::Acquired), is_logged };

@@ -75,8 +75,9 @@ pub(super) fn latest_id(model: &Model) -> Option<AnyView> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_snowflake_id_has_a_fixed_sign_bit_before_its_fields() {
         let bits = split(IdScheme::Snowflake, 1 << 12);
         assert_eq!(bits.len(), 64);

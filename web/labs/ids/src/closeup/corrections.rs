@@ -24,7 +24,7 @@ struct Bar {
 /// The amounts of the statements such as `at 1.5s skew n1 -800ms`, in the order of their lines.
 fn setbacks(scenario: &str) -> Vec<u32> {
     let amount = |line: &str| -> Option<u32> {
-        line.split_whitespace().next_back()?.strip_prefix('-')?.strip_suffix("ms")?.parse().ok()
+        line.split_whitespace().next_back()?.strip_circumfix('-', "ms")?.parse().ok()
     };
     let statements = scenario
         .lines()
@@ -96,8 +96,9 @@ fn button(input: &PictureInput, bars: Memo<Vec<Bar>>, index: usize) -> AnyView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn corrections_line_up_within_their_gaps() {
         let scenario = "at 0s skew n1 900ms\nat 2s skew n1 -500ms\nat 1s skew n1 -300ms\n\
                         at 2s skew n1 -100ms";

@@ -139,8 +139,9 @@ fn row(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn the_axis_extends_to_times_before_the_start_of_the_run() {
         let axis = Axis::covering([-100, 6_200].into_iter());
         assert_eq!(axis, Axis { first: -1, last: 7 });

@@ -392,8 +392,9 @@ fn token_labels(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn merged_arc_has_the_hue_of_its_owners_keys() {
         let node_ids = [NodeId(3), NodeId(8)];
         let slices = [RingSlice { start: 0.0, end: 1.0, owner: 1 }];

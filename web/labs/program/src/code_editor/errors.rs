@@ -50,6 +50,7 @@ impl Marks {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     /// The number of marks that are set when the editor has `text` and `program` has an error.
     fn set_marks(marks: &mut Marks, text: &str, program: &str) -> Option<usize> {
@@ -59,7 +60,7 @@ mod tests {
             .map(<[_]>::len)
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_draft_is_marked_only_once_it_is_discarded() {
         let mut marks = Marks::default();
         assert_eq!(set_marks(&mut marks, "draft", "x"), Some(0));
@@ -67,7 +68,7 @@ mod tests {
         assert_eq!(set_marks(&mut marks, "x", "x"), None);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn marks_are_left_alone_during_edits_and_return_with_the_same_error() {
         let mut marks = Marks::default();
         assert_eq!(set_marks(&mut marks, "x", "x"), Some(1));

@@ -71,8 +71,9 @@ fn offset_at(text: &str, position: Position) -> u32 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn offsets_count_utf16_units_and_stay_within_the_text() {
         let (text, position) = ("// 🙂\nlet x;\n", Position { line: 2, column: 5 });
         assert_eq!((offset_at(text, position), position_at(text, 10)), (10, position));

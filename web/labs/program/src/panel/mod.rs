@@ -53,7 +53,7 @@ pub(crate) fn program_panel(player: Player) -> AnyView {
 
 /// Reads a block, or gives the default if an edit has just removed it. Reactive.
 fn read_block<T: Default>(state: PanelState, block: usize, read: fn(&OpenBlock) -> T) -> T {
-    state.blocks.read().get(block).map(read).unwrap_or_default()
+    state.blocks.read().get(block).map_or_default(read)
 }
 
 fn block_button(state: PanelState, block: usize) -> AnyView {

@@ -116,8 +116,9 @@ fn fitted(text: &str, width: f64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn text_is_cut_to_its_columns() {
         let five_columns = 5.5 * CODE_CHAR_WIDTH;
         let fit = |text| fitted(text, five_columns);

@@ -247,8 +247,9 @@ fn note_lines(notes: &[String], area: Rect) -> Vec<Shape> {
 #[cfg(test)]
 mod tests {
     use super::nodes_per_row;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn rows_are_even_and_hold_whole_groups() {
         assert_eq!(nodes_per_row(9, 3, 12), 9);
         assert_eq!(nodes_per_row(12, 3, 10), 6);

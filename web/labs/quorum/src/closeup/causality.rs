@@ -287,7 +287,7 @@ impl<'a> Layout<'a> {
 /// A write's timestamp, such as `6 s` or `0.6 s`.
 fn wall_time(micros: f64) -> Tile {
     let rounded = format!("{:.1}", micros / 1e6);
-    let seconds = rounded.strip_suffix(".0").unwrap_or(&rounded);
+    let seconds = rounded.trim_suffix(".0");
     Tile::new("wall-time", format!("{seconds} s"))
 }
 
@@ -295,7 +295,7 @@ fn wall_time(micros: f64) -> Tile {
 pub(super) fn causality_inset(player: Player, cluster: usize) -> AnyView {
     let diagram = watch_board(player, cluster, |context| {
         let layout = context.always_shows("causality").then_some(context).and_then(Layout::new);
-        layout.map(|layout| layout.diagram()).unwrap_or_default()
+        layout.map_or_default(|layout| layout.diagram())
     });
     let is_shown = Memo::new(move |_| diagram.read().slot_count > 0);
     (move || is_shown.get().then(|| figure(diagram))).into_any()

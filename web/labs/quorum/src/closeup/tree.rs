@@ -332,6 +332,7 @@ fn key_card(key: &LeafKey, verdict: &'static str) -> AnyView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     /// n1 agrees with n2 and differs from n3, while n2 and n3 share no key.
     fn compare(names: &[&str]) -> Comparison {
@@ -348,20 +349,20 @@ mod tests {
         Comparison::between(names, Some(&trees))
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn one_differing_leaf_costs_the_root_and_two_hashes_per_level() {
         let comparison = compare(&["n3", "n1"]);
         assert_eq!((comparison.differing.len(), comparison.equal.len()), (7, 6));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn each_level_halves_the_ranges_that_may_differ() {
         let mut comparison = compare(&["n1", "n3"]);
         comparison.stop_after(3);
         assert!(comparison.caption.starts_with("16 of 64"), "{}", comparison.caption);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_nodes_that_share_keys_have_equal_hashes() {
         assert_eq!(compare(&["n1", "n2"]).equal, BTreeSet::from([ROOT]));
         for (names, reason) in [(["n2", "n3"], "share no keys"), (["n1", "n9"], "called n9")] {

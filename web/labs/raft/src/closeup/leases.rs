@@ -98,8 +98,9 @@ fn intersection(first: &Range<u64>, second: &Range<u64>) -> Option<Range<u64>> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn leases_that_only_touch_do_not_overlap() {
         assert_eq!(intersection(&(0..700), &(500..850)), Some(500..700));
         assert_eq!(intersection(&(0..500), &(500..850)), None);

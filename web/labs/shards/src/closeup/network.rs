@@ -249,8 +249,9 @@ fn chip(player: Player, Flight { message, route, position }: Flight) -> AnyView 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn route_between_groups_arches_through_the_gap() {
         let route = Route { from: Point { x: 25.0, y: 100.0 }, to: Point { x: 75.0, y: 100.0 } };
         assert_eq!((route.at(0.0), route.at(1.0)), (route.from, route.to));

@@ -153,8 +153,9 @@ pub(super) fn request_without_value(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_a_put_loses_its_last_word() {
         assert_eq!(request_without_value("put 47 Dan cat"), "put 47 Dan");
         assert_eq!(request_without_value("get 47 Dan"), "get 47 Dan");

@@ -94,8 +94,9 @@ fn omissions(store: &StoreCloseup) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn loss_stays_visible_after_the_key_is_written_again() {
         assert_eq!(violations(&StoreCloseup::default()), None);
         let store = StoreCloseup { peak_lost_keys: 2, ..StoreCloseup::default() };

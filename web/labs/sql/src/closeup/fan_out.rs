@@ -72,7 +72,7 @@ fn first_queries(journal: &Journal) -> Vec<Query> {
 
 fn timing(player: Player, journal: Memo<Option<Journal>>) -> AnyView {
     let whole_run: Memo<Vec<Query>> =
-        Memo::new(move |_| journal.read().as_ref().map(first_queries).unwrap_or_default());
+        Memo::new(move |_| journal.read().as_ref().map_or_default(first_queries));
     let now = player.watch_sampled(|session| session.now().0);
     let queries = Memo::new(move |_| {
         unsubscribe_on_cleanup();
@@ -152,8 +152,9 @@ fn line(query: &Query) -> AnyView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_small_shares_keep_a_decimal() {
         assert_eq!(percentage(1, 200), "0.5%");
         assert_eq!(percentage(16, 1_600), "1%");

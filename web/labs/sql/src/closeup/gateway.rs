@@ -24,7 +24,7 @@ pub(super) fn card(closeup: Closeup, cluster: usize) -> AnyView {
         }
         let is_shown = !is_hidden(&player.text.read(), "routing");
         let statement = model.statement.as_ref().filter(|_| is_shown);
-        statement.map(|statement| statement.routes.clone()).unwrap_or_default()
+        statement.map_or_default(|statement| statement.routes.clone())
     });
     let routes = move || routes.get().into_iter().map(|step| route(closeup, step)).collect_view();
     // The shard map needs the whole width of the card.

@@ -158,6 +158,7 @@ fn sorted_rows(
 #[cfg(test)]
 mod tests {
     use super::{Entry, GridRow, group_totals, sorted_rows};
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn row(item: &str, total: i64) -> GridRow {
         GridRow { cells: vec![item.to_owned(), total.to_string()], ..GridRow::default() }
@@ -167,14 +168,14 @@ mod tests {
         Entry { text: text.to_owned(), color: None, is_discarded }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn groups_are_ranked_by_their_totals() {
         let rows = [&row("ink", 60), &row("jam", 40), &row("jam", 45)];
         let expected = vec![entry("jam 40 + 45 = 85", false), entry("ink 60", true)];
         assert_eq!(group_totals(&rows, &[row("jam", 85)]), Some(expected));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn rows_are_sorted_as_numbers() {
         let (small, large) = (row("ink", 9), row("jam", 10));
         let statement = "select * from orders order by total desc limit 1";

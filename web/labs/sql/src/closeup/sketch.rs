@@ -76,8 +76,9 @@ fn decode(cell: &str) -> Option<Registers> {
 #[cfg(test)]
 mod tests {
     use super::{Registers, decode};
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn only_a_whole_sketch_is_decoded() {
         assert_eq!(decode("\\x043102"), Some(Registers::from([1073])));
         assert_eq!(decode("\\x043102…"), None);

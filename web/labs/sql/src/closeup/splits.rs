@@ -55,8 +55,9 @@ fn moved_splits(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_split_point_stops_at_its_neighbor_and_at_the_end() {
         let (splits, allowed) = (["C", "D"].map(String::from), ["C", "D", "L"].map(String::from));
         assert_eq!(moved_splits(&splits, &allowed, 0, -1), None);

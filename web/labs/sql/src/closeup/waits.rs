@@ -136,8 +136,9 @@ fn line(title: String, wait: Option<Wait>, axis: u64) -> AnyView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_wait_grows_until_its_reply_or_the_end_of_the_query() {
         let query =
             ScriptedStatement { started_at: 100, ended_at: Some(400), ..Default::default() };

@@ -88,7 +88,7 @@ struct Machine {
 impl Machine {
     fn new(scene: Scene<'_>, shard: usize) -> Self {
         let node = scene.stored.shards.get(shard).and_then(|card| card.replicas.first());
-        let name = node.map(|node| node.name.clone()).unwrap_or_default();
+        let name = node.map_or_default(|node| node.name.clone());
         let power = scene.player.snapshot.with(|snapshot| {
             let node = snapshot.nodes.iter().find(|node| node.name == name);
             node.map_or(PowerState::Up, |node| node.power)

@@ -221,14 +221,14 @@ fn diagram(
     stored: Memo<CloseupView>,
     continent_map: Memo<Option<RegionMapView>>,
 ) -> AnyView {
-    let facts = Memo::new(move |_| journal.read().as_ref().map(Facts::of).unwrap_or_default());
+    let facts = Memo::new(move |_| journal.read().as_ref().map_or_default(Facts::of));
     let latency =
         player.watch_sampled(move |session| region_latency(session, cluster).map(|time| time.0));
     publish_name_colors(move || {
         facts.read().people.iter().map(|name| (name.clone(), name_color(name))).collect()
     });
     publish_message_labels(cluster, move || {
-        journal.read().as_ref().map(index_build::message_labels).unwrap_or_default()
+        journal.read().as_ref().map_or_default(index_build::message_labels)
     });
     let draw = move || {
         unsubscribe_on_cleanup();
@@ -311,8 +311,9 @@ fn millis(micros: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::Mechanism;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_diagram_is_drawn_only_on_request() {
         let scenario = "at 1s admin: run \"alter table orders shard by hash (customer)\"";
         assert_eq!(Mechanism::of(scenario), None);

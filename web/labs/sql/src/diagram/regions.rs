@@ -260,15 +260,16 @@ fn bar_label(client: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{Crossing, bar_label};
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_bar_omits_only_the_region() {
         assert_eq!(bar_label("you"), "You");
         assert_eq!(bar_label("ann-eu"), "Ann");
         assert_eq!(bar_label("ann_before-eu"), "Ann before");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_label_points_in_the_direction_of_travel() {
         assert_eq!(Crossing { from: 1.0, to: 0.5 }.label("request"), "← request");
         assert_eq!(Crossing { from: 0.5, to: 1.0 }.label("answer"), "answer →");

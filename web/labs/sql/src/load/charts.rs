@@ -153,6 +153,7 @@ pub(super) fn draw(player: Player, chart: &Chart, latency_goal: Option<f64>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     /// A chart from 1 s to 5 s, with one value for each second.
     fn chart(quantity: Quantity, values: &[Option<f64>]) -> Chart {
@@ -176,7 +177,7 @@ mod tests {
         Scale::new(&chart(quantity, &[Some(0.0), Some(highest), None]), None).top.round() as u64
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn the_top_is_the_next_round_number_above_the_highest_value() {
         assert_eq!(top(Quantity::Throughput, 50.0), 60);
         assert_eq!(top(Quantity::Throughput, 60.0), 80);
@@ -185,19 +186,19 @@ mod tests {
         assert_eq!(top(Quantity::Latency, 1_300_000.0), 1_600_000);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn small_values_stay_near_the_baseline() {
         assert_eq!(top(Quantity::Throughput, 0.0), 10);
         assert_eq!(top(Quantity::Latency, 4_000.0), 200_000);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn the_scale_has_room_for_a_limit() {
         let calm = chart(Quantity::Throughput, &[Some(9.0)]);
         assert_eq!(Scale::new(&calm, Some(25.0)).top.round() as u64, 30);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_label_clears_the_lower_ones() {
         assert_eq!(
             stacked_position(&[20.0, 21.0]),
@@ -205,14 +206,14 @@ mod tests {
         );
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_missing_value_leaves_a_gap_in_the_line() {
         let chart = chart(Quantity::Throughput, &[Some(0.0), Some(60.0), None, Some(40.0)]);
         let path = Scale::new(&chart, None).path(&chart.lines[0]);
         assert_eq!(path, "M0.0,100.0 25.0,25.0h0M75.0,50.0h0");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_chart_without_duration_has_finite_coordinates() {
         let chart = Chart { end: Time::ZERO, ..chart(Quantity::Latency, &[]) };
         assert!(Scale::new(&chart, None).x_percent(chart.start).is_finite());

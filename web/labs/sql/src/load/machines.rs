@@ -240,15 +240,16 @@ fn queue(player: Player, queue: &Queue) -> AnyView {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn streams_start_in_the_middle_of_their_tier() {
         assert!(stream_path(0, 1).starts_with("M50 0"));
         assert!(stream_path(0, 3).starts_with("M150 0"));
         assert!(stream_path(2, 3).starts_with("M-50 0"));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_lower_rate_has_sparser_dots() {
         assert_eq!([60, 30, 15, 0].map(|rate| dot_spacing(rate, 60)), [12, 24, 48, 96]);
     }

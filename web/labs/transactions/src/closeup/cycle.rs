@@ -37,12 +37,13 @@ fn search(
 
 #[cfg(test)]
 mod tests {
-    #[test]
+    use wasm_bindgen_test::wasm_bindgen_test;
+    #[wasm_bindgen_test]
     fn a_chain_is_not_a_cycle() {
         assert_eq!(super::find(&[[1, 2], [0, 1]]), None);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_cycle_behind_a_dead_end_is_found() {
         assert_eq!(super::find(&[[0, 1], [0, 2], [2, 0]]), Some(vec![0, 2, 0]));
     }

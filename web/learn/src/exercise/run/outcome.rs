@@ -105,6 +105,7 @@ fn is_not_linearizable(session: &Session) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn failure(kind: FailureKind) -> Failure {
         Failure {
@@ -122,7 +123,7 @@ mod tests {
         }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_shrunk_run_never_passes() {
         let outcome = |kind: Option<FailureKind>| Outcome::of_finished_run(kind.map(failure), true);
         assert_eq!(outcome(None), Outcome::NotReproduced);
@@ -130,7 +131,7 @@ mod tests {
         assert!(matches!(outcome(Some(FailureKind::Violation)), Outcome::Failed(_)));
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn a_full_test_must_exercise_its_expectations() {
         let outcome =
             |kind: Option<FailureKind>| Outcome::of_finished_run(kind.map(failure), false);

@@ -80,7 +80,7 @@ fn csv_with_source(mut rows: Vec<Vec<String>>, title: String, link: String) -> S
     for row in &rows {
         csv::push_row(&mut text, row.iter().map(String::as_str).map(without_formula));
     }
-    String::from_utf8_lossy(&text).into_owned()
+    String::from_utf8_lossy_owned(text)
 }
 
 /// Escapes a cell of a CSV file that a spreadsheet would read as a formula.
@@ -116,8 +116,9 @@ pub fn Tables(#[prop(into)] title: Signal<String>, children: Children) -> impl I
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn csv_has_no_formulas() {
         let rows = [["=1+1", "@a"], ["-0.5", "-1+cmd"]].map(|row| row.map(String::from).to_vec());
         let text = csv_with_source(rows.to_vec(), "+title".to_owned(), "link".to_owned());

@@ -184,8 +184,9 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn right_edge_reads_the_last_bucket() {
         let heat = HeatMapData {
             rows: vec![vec![3, 7]],

@@ -192,12 +192,13 @@ fn render_line(line: &Line) -> impl IntoView + use<> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
     fn highlight(start: usize, end: usize, class: &'static str) -> HighlightSpan {
         HighlightSpan { start, end, class }
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn splits_lines_into_segments() {
         let result = highlight_lines(
             "at 1s\ncrash",
@@ -212,7 +213,7 @@ mod tests {
         assert_eq!(result[1].segments[0].class, "verb");
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn attaches_diagnostic_to_its_line() {
         let message = "unknown keyword".to_owned();
         let diagnostic =
@@ -231,13 +232,13 @@ mod tests {
         );
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn tolerates_out_of_range_spans() {
         assert_eq!(highlight_lines("é", &[highlight(1, 99, "verb")], &[]).len(), 1);
         assert_eq!(highlight_lines("", &[], &[]).len(), 1);
     }
 
-    #[test]
+    #[wasm_bindgen_test]
     fn empty_error_after_a_warning_is_marked() {
         let diagnostic = |start, end, is_warning| EditorDiagnostic {
             line: 1,

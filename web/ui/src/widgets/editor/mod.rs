@@ -339,8 +339,9 @@ fn utf16_to_byte_offset(text: &str, units: usize) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use wasm_bindgen_test::wasm_bindgen_test;
 
-    #[test]
+    #[wasm_bindgen_test]
     fn converts_offsets() {
         assert_eq!(utf16_to_byte_offset("aé𝄞b", 4), 7);
         assert_eq!(utf16_to_byte_offset("ab", 99), 2);

@@ -28,6 +28,7 @@ use crate::verify::postgres::database::describe_server_error;
 use postgres::error::{DbError, SqlState};
 use postgres::{Client, Row};
 use shardlab_base::Rng;
+use std::mem::DropGuard;
 use std::sync::PoisonError;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -77,7 +78,8 @@ fn run_beside<T>(
     work: impl FnOnce() -> T,
 ) -> Result<(T, WriteLog)> {
     thread::scope(|scope| {
-        let stop = SetOnDrop(should_stop);
+        // The guard stops the writers even in a panic, when the scope would wait for them forever.
+        let stop = DropGuard::new(should_stop, |flag| flag.store(true, Ordering::Relaxed));
         let threads: Vec<_> = writers.into_iter().map(|writer| scope.spawn(writer)).collect();
         let outcome = work();
         drop(stop);
@@ -87,15 +89,6 @@ fn run_beside<T>(
         }
         Ok((outcome, log))
     })
-}
-
-/// Stops the writers even during a panic, when the scope would otherwise wait for them forever.
-struct SetOnDrop<'a>(&'a AtomicBool);
-
-impl Drop for SetOnDrop<'_> {
-    fn drop(&mut self) {
-        self.0.store(true, Ordering::Relaxed);
-    }
 }
 
 /// The way in which a write ended.

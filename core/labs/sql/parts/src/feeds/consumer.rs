@@ -176,7 +176,7 @@ fn transition_table(name: &str, columns: &[Column], rows: &[Vec<String>]) -> Str
 fn bind(sql: &str, columns: &[Column], delta: &Delta) -> Option<String> {
     // Only the syntax tree tells the table `deleted` from a column of that name.
     let parsed = parse(sql, Dialect::Postgres).unwrap_or_default();
-    let relations = parsed.first().map(|first| Relations::of(&first.statement)).unwrap_or_default();
+    let relations = parsed.first().map_or_default(|first| Relations::of(&first.statement));
     let mut tables = Vec::from([("deleted", &delta.deleted), ("inserted", &delta.inserted)]);
     tables.retain(|(name, _)| relations.used.contains(*name));
     if tables.is_empty() {

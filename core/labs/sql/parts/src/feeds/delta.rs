@@ -67,7 +67,7 @@ fn fetched_image(value: &Value) -> SqlResult<Option<String>> {
     match value {
         Value::Null => Ok(None),
         Value::Text(text) => {
-            let record = text.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
+            let record = text.strip_circumfix('(', ')');
             Ok(Some(format!("{}\n", record.ok_or_else(malformed_change)?)))
         }
         _ => Err(malformed_change()),

@@ -76,7 +76,7 @@ pub(super) fn redirect(
     source: &str,
     copy: &str,
 ) -> Option<String> {
-    let Relations { ctes, used, .. } = inner_statement(sql).map(Relations::of).unwrap_or_default();
+    let Relations { ctes, used, .. } = inner_statement(sql).map_or_default(Relations::of);
     if ctes.contains(copy) || (ctes.contains(source) && used.contains(copy)) {
         return None;
     }

@@ -53,7 +53,7 @@ impl Router {
         cx: &mut PartContext<'_>,
     ) -> Option<Call> {
         let sql = call.sql.clone();
-        let relations = sql.statement().map(Relations::of).unwrap_or_default();
+        let relations = sql.statement().map_or_default(Relations::of);
         if relations.used.is_empty() {
             return Some(call);
         }

@@ -282,8 +282,7 @@ impl Checker {
     fn describe_leak(&self, value: &str, leak: &Sighting) -> String {
         let region = leak.region.map_or("no region", |region| &self.geography.names[region]);
         let place = if leak.medium == Medium::Disk { "on the disk" } else { "in a message" };
-        let source =
-            leak.table.as_ref().map(|name| format!(", in a row of {name}")).unwrap_or_default();
+        let source = leak.table.as_ref().map_or_default(|name| format!(", in a row of {name}"));
         format!("'{value}' {place} of {} ({region}){source}", self.nodes.name(leak.node))
     }
 

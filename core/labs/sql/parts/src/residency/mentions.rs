@@ -99,7 +99,7 @@ impl TextIndex {
 
     /// The texts that may mention `value`. A value without terms rules out no text.
     pub(super) fn candidates(&self, value: &str) -> &[Rc<str>] {
-        let texts_with = |term| self.texts_by_term.get(term).map(Vec::as_slice).unwrap_or_default();
+        let texts_with = |term| self.texts_by_term.get(term).map_or_default(Vec::as_slice);
         terms(value).map(texts_with).min_by_key(|texts| texts.len()).unwrap_or(&self.texts)
     }
 }

@@ -46,7 +46,7 @@ impl SagaSpec {
             is_parameter |= impact.is_on_column(&self.table, name);
             " 1".into()
         }));
-        let filled_tables = sql.statement().map(positional_inserts).unwrap_or_default();
+        let filled_tables = sql.statement().map_or_default(positional_inserts);
         let is_used_by_position =
             impact.kind != ImpactKind::Rename && filled_tables.contains(&impact.relation.as_str());
         is_parameter || is_used_by_position || impact.is_named_in(&sql)

@@ -98,7 +98,7 @@ impl Scene<'_> {
     }
 
     pub(super) fn grid_row(&self, columns: &[ColumnLabel], values: &[Value]) -> GridRow {
-        let cell = |position| values.get(position).map(format_cell).unwrap_or_default();
+        let cell = |position| values.get(position).map_or_default(format_cell);
         GridRow {
             cells: self.visible(columns).map(cell).collect(),
             ..self.palette.identify(columns, values)

@@ -226,6 +226,6 @@ fn referencing_column(child: &Table, parent: &Table) -> Option<usize> {
     if let Some(key) = child.foreign_keys.iter().find(|key| key.referenced_table == parent.name) {
         return key.columns.first().copied();
     }
-    let singular = parent.name.strip_suffix('s').unwrap_or(&parent.name);
+    let singular = parent.name.trim_suffix('s');
     child.columns.iter().position(|column| column.name.trim_end_matches("_id") == singular)
 }

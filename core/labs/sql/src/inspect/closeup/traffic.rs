@@ -77,7 +77,7 @@ impl Scene<'_> {
             let inputs = stage_inputs(call);
             let columns_of = |input| relayed_columns(input, &described).unwrap_or_default();
             let stage_columns = |stage: usize| {
-                inputs.iter().find(|input| input.stage == stage).map(columns_of).unwrap_or_default()
+                inputs.iter().find(|input| input.stage == stage).map_or_default(columns_of)
             };
             let reply_columns = match &call.request.request {
                 ShardRequest::Run { fragment, .. } => {

@@ -143,8 +143,8 @@ pub(super) fn cache_entries(state: &ClusterState<'_>, node: NodeId) -> Option<Co
     let now = state.view.cluster.now();
     let tile = |cached: &CachedResult<'_>| Tile {
         title: abbreviate(&cached.key.to_string(), MAX_TEXT_CHARS),
-        column: cached.reply.columns.last().map(ToString::to_string).unwrap_or_default(),
-        value: cached.reply.rows.first().and_then(|row| row.last()).map(text).unwrap_or_default(),
+        column: cached.reply.columns.last().map_or_default(ToString::to_string),
+        value: cached.reply.rows.first().and_then(|row| row.last()).map_or_default(text),
         expiry: Some(Expiry { remaining: cached.expires_at.since(now), ttl: cached.ttl }),
     };
     let cached = application.parts.cached_results(now);

@@ -152,7 +152,7 @@ impl Node {
     /// The ends of the matches at the start of `range`, with the preferred one last.
     fn ends(&self, haystack: &Haystack<'_>, range: Range<usize>) -> SqlResult<Vec<usize>> {
         let found = self.automaton.search(haystack, range, Search::Anchored)?;
-        let mut ends = found.map(|matches| matches.ends).unwrap_or_default();
+        let mut ends = found.map_or_default(|matches| matches.ends);
         if self.prefers_shortest() {
             ends.reverse();
         }

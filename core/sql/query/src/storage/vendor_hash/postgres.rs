@@ -114,9 +114,9 @@ fn lookup3(bytes: &[u8], seed: u64) -> u64 {
     // All constants are those of `hash_bytes_extended` in PostgreSQL's hashfn.c.
     let mut state = [(bytes.len() as u32).wrapping_add(0x9e37_79b9 + 3_923_095); 3];
     let seed_block = (seed != 0).then_some([(seed >> 32) as u32, seed as u32, 0]);
-    let blocks = bytes.chunks_exact(12);
-    let tail = words(blocks.remainder());
-    for block in seed_block.into_iter().chain(blocks.map(words)) {
+    let (blocks, remainder) = bytes.as_chunks::<12>();
+    let tail = words(remainder);
+    for block in seed_block.into_iter().chain(blocks.iter().map(|block| words(block))) {
         add(&mut state, block);
         // The `mix` macro.
         for (round, rotation) in [4, 6, 8, 16, 19, 4].into_iter().enumerate() {
