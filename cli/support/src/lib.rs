@@ -7,3 +7,6 @@ pub mod error;
 pub mod fs;
 pub mod sql;
 pub mod terminal;
+
+// This dependency only selects the features of others.
+use shardlab_workspace_hack as _;

@@ -64,8 +64,7 @@ fn parenthesize(text: &str) -> Option<String> {
             Expr::UnaryOp { expr, .. }
             | Expr::IsNull(expr)
             | Expr::IsNotNull(expr)
-            | Expr::InList { expr, .. }
-            | Expr::InSubquery { expr, .. } => vec![expr],
+            | Expr::In { expr, .. } => vec![expr],
             _ => Vec::new(),
         };
         for part in operands_to_wrap {

@@ -56,5 +56,5 @@ fn only_the_slots_of_a_leaving_node_move() {
         assert!(owners.all(|(old, new)| (old != new) == (*old == node)));
     }
     map.join(&spec(9));
-    assert_eq!(ranges(&map, 9), [0..=16_383]);
+    assert_eq!(ranges(&map, 9), [RangeInclusive::new(0, 16_383)]);
 }

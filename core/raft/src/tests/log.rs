@@ -299,8 +299,8 @@ fn restart_restores_persistent_state() {
     net.elect(1);
     net.heartbeat(1);
     let applied: Vec<u32> = (0..6).chain([9]).collect();
-    for node in 0..3 {
-        assert_eq!(net.nodes[node].applied, applied);
+    for node in &net.nodes[..3] {
+        assert_eq!(node.applied, applied);
     }
 }
 

@@ -398,7 +398,7 @@ fn periodic_compaction_bounds_log_size() {
     }
     net.elect(2);
     net.heartbeat(2);
-    for node in 0..3 {
-        assert_eq!(net.nodes[node].applied, (0..200).collect::<Vec<u32>>());
+    for node in &net.nodes[..3] {
+        assert_eq!(node.applied, (0..200).collect::<Vec<u32>>());
     }
 }

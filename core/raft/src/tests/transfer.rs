@@ -193,8 +193,8 @@ fn new_leader_commits_pending_entries() {
     net.deliver_all();
     assert_eq!(net.leaders(), [1]);
     net.heartbeat(1);
-    for node in 0..3 {
-        assert_eq!(net.nodes[node].applied, [1, 2]);
+    for node in &net.nodes[..3] {
+        assert_eq!(node.applied, [1, 2]);
     }
     // Two proposals, plus one no-op from each leader.
     assert_eq!(net.commit_index(2), Index(4).0);

@@ -19,6 +19,9 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::{env, panic, thread};
 
+// This dependency only selects the features of others.
+use shardlab_workspace_hack as _;
+
 /// Distance between the seeds that are sampled from a range.
 ///
 /// Generators choose configurations by both `seed % n` and `seed / n`, and consecutive seeds would

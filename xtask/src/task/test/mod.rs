@@ -154,12 +154,12 @@ impl Runner<'_> {
             Part::Wasm => self.wasm(),
             Part::E2e => self.e2e(),
             Part::Clippy => {
-                self.check_host_and_page("clippy --all-targets")?;
+                self.check_host_and_page("clippy --all-targets --keep-going")?;
                 // The fuzz targets and the benchmarks against other libraries are separate workspaces.
                 self.check("fuzz", strict_cargo("clippy --locked -m tests/fuzz/Cargo.toml"))?;
                 self.check("peers", strict_cargo("check --locked -m tests/peers/Cargo.toml"))
             }
-            Part::Doc => self.check_host_and_page("doc --no-deps"),
+            Part::Doc => self.check_host_and_page("doc --no-deps --keep-going"),
             Part::Vectors => {
                 let mut vectors = harness("vectors")?;
                 vectors.arg(build::oracle_wasm()?).args(self.engine_args()?);
