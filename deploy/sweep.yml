@@ -31,7 +31,7 @@ jobs:
       SCENARIO: ${{ inputs.scenario }}
       SEEDS: ${{ inputs.seeds }}
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: cargo build --locked --profile fast --package shardlab-cli
       # Only scenarios with a `program` statement need the JavaScript engine.
       - run: cargo xtask quickjs
@@ -40,7 +40,7 @@ jobs:
           target/fast/shardlab sweep "$SCENARIO" --seeds "$SEEDS" --part "$PART/$PART_COUNT" --json
           > "part-$PART.jsonl"
           || { code=$?; test $code -eq 1 || exit $code; }
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: part-${{ matrix.part }}
           path: part-${{ matrix.part }}.jsonl
@@ -52,8 +52,8 @@ jobs:
     if: ${{ !cancelled() }}
     runs-on: ubuntu-latest
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           pattern: part-*
           merge-multiple: true

@@ -47,7 +47,7 @@ impl Tool {
             return Ok(());
         }
         eprintln!("Installing {package} {version} into {}", tool_dir().display());
-        let prefix = tool_dir().join(format!("{package}-{version}"));
+        let prefix = self.prefix(&version);
         for install_method in
             [Self::install_release, Self::install_conda, Self::install_with_cargo_or_npm]
         {
@@ -117,18 +117,26 @@ impl Tool {
         }
     }
 
+    /// The tool's directory in the cache.
+    fn prefix(self, version: &str) -> PathBuf {
+        tool_dir().join(format!("{}-{version}", self.package()))
+    }
+
     fn is_installed(self, version: &str) -> bool {
+        // An older version is acceptable only as the outcome of trying to install this one.
+        let fallback = self.oldest_version().filter(|_| self.prefix(version).exists());
+        let required = fallback.unwrap_or(version);
         self.programs().iter().all(|program| {
-            stdout(command(program).arg("--version")).is_ok_and(|text| self.accepts(&text, version))
+            stdout(command(program).arg("--version"))
+                .is_ok_and(|text| self.accepts(&text, required))
         })
     }
 
     /// Whether the output of `--version` satisfies the pinned version.
     fn accepts(self, reported: &str, pinned: &str) -> bool {
-        let reported = parse_version(reported);
-        let oldest = parse_version(self.oldest_version().unwrap_or(pinned));
+        let (reported, pinned) = (parse_version(reported), parse_version(pinned));
         // The bindings format is unstable, so the program must match the crate exactly.
-        if self == Self::WasmBindgen { reported == oldest } else { reported >= oldest }
+        if self == Self::WasmBindgen { reported == pinned } else { reported >= pinned }
     }
 
     /// The archive in the project's GitHub release; `None` on an unsupported platform.
@@ -201,6 +209,7 @@ impl Tool {
             Self::WasmBindgen => "--no-default-features",
         };
         eprintln!("  compiling from source; this takes a few minutes, once");
+        // Since Rust 1.100, this uses the lock file that the tool was published with.
         let mut install = cargo(&format!("install {}@{version} {options}", self.package()));
         install.args(self.programs().iter().map(|program| format!("--bin={program}")));
         // Optimize only the crates that process the wasm module on every page build.

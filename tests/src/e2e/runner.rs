@@ -37,7 +37,8 @@ pub struct Options {
     /// Run only flows whose name contains this text. Repeatable.
     #[arg(long, default_value = "")]
     only: Vec<String>,
-    /// Run only the flows of this module.
+    /// Run only the flows of this module, and retry none: a retry for each module would add up
+    /// to enough to hide a page that often fails to start.
     #[arg(long)]
     module: Option<String>,
     /// Throttle Chromium's CPU by this factor.
@@ -136,6 +137,7 @@ impl Runner<'_> {
                     let error = format!("{error}\n{}", diagnostics(&window, &name));
                     if !hung
                         || retried
+                        || self.options.module.is_some()
                         || self.retries.fetch_add(1, Ordering::Relaxed) >= MAX_RETRIES
                     {
                         return Err(error);

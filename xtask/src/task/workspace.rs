@@ -109,24 +109,29 @@ mod tests {
         let Metadata { packages, workspace_default_members } = metadata()?;
         for package in packages {
             let is_native = workspace_default_members.contains(&package.id);
-            let mut root_modules = package.targets.iter().map(|target| &target.src_path);
-            let Some(library) = root_modules.find(|path| path.ends_with("src/lib.rs")) else {
-                continue;
-            };
-            let has_unit_tests =
-                package.targets.iter().any(|target| target.test && target.src_path == *library);
-            for file in shell::files(&library.with_file_name(""))? {
-                let source = String::from_utf8_lossy_owned(shell::read_bytes(&file)?);
-                let has = |attribute| source.lines().any(|line| line.trim() == attribute);
-                let (native_test, wasm_test) = (has("#[test]"), has("#[wasm_bindgen_test]"));
-                let has_wrong_kind = if is_native { wasm_test } else { native_test };
-                assert!(!has_wrong_kind, "{} has a test for the other target", file.display());
-                assert!(
-                    has_unit_tests || !(native_test || wasm_test),
-                    "{} has a test, but its crate has `test = false`",
-                    file.display()
-                );
+            let crate_roots = package.targets.iter().map(|target| &target.src_path);
+            let directories = crate_roots.filter(|path| !path.ends_with("build.rs"));
+            for directory in directories.filter_map(|path| path.parent()) {
+                let is_tested =
+                    |target: &Target| target.test && target.src_path.parent() == Some(directory);
+                check_tests(directory, is_native, package.targets.iter().any(is_tested))?;
             }
+        }
+        Ok(())
+    }
+
+    fn check_tests(directory: &Path, is_native: bool, is_searched: bool) -> Result<()> {
+        for file in shell::files(directory)? {
+            let source = String::from_utf8_lossy_owned(shell::read_bytes(&file)?);
+            let has = |attribute| source.lines().any(|line| line.trim() == attribute);
+            let (native_test, wasm_test) = (has("#[test]"), has("#[wasm_bindgen_test]"));
+            let has_wrong_kind = if is_native { wasm_test } else { native_test };
+            assert!(!has_wrong_kind, "{} has a test for the other target", file.display());
+            assert!(
+                is_searched || !(native_test || wasm_test),
+                "{} has a test, but its crate has `test = false`",
+                file.display()
+            );
         }
         Ok(())
     }

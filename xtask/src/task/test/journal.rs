@@ -5,7 +5,8 @@
 //! and its summary covers all sittings. After an edit, the hash differs and nothing has passed.
 //!
 //! Invariant: a part has passed only if it ran to its end and none of its steps failed. An
-//! interrupted step leaves no record, and so runs again.
+//! interrupted step leaves no record, and so runs again. A failure stays on record until that same
+//! step has run and passed.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -19,12 +20,20 @@ use super::tally::Tally;
 
 /// The results of all parts for one state of the sources.
 pub(super) struct Journal {
-    /// `None` outside a Git checkout, where we cannot tell whether the sources have changed.
-    file: Option<PathBuf>,
+    /// `None` if the results must not be kept, because we cannot tell which sources they describe.
+    file: Option<JournalFile>,
     parts: BTreeMap<String, PartRecord>,
     running_part: String,
     /// The time up to which the running part has been charged.
     charged_until: Instant,
+}
+
+struct JournalFile {
+    path: PathBuf,
+    /// The hash of the sources when the run began.
+    sources: String,
+    /// Computes that hash anew.
+    hash_sources: fn() -> Result<String>,
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -68,17 +77,19 @@ impl PartRecord {
 }
 
 impl Journal {
-    /// Opens the journal of the current sources and these settings.
-    pub(super) fn open(settings: &str) -> Self {
-        let file = hash_sources().ok().map(|sources| {
-            target_dir().join(format!("xtask/journals/{}.json", short_hash(sources + settings)))
-        });
-        Self::load(file)
+    /// Opens the journal of the current sources and these settings. Without settings, or outside a
+    /// Git checkout, the journal starts empty and is not saved.
+    pub(super) fn open(settings: Option<String>) -> Self {
+        Self::load(hash_sources().ok().zip(settings).map(|(sources, settings)| {
+            let name = short_hash(format!("{sources} {settings}"));
+            let path = target_dir().join(format!("xtask/journals/{name}.json"));
+            JournalFile { path, sources, hash_sources }
+        }))
     }
 
     /// A file that is missing or was cut short counts as empty, which only repeats work.
-    fn load(file: Option<PathBuf>) -> Self {
-        let text = file.as_deref().and_then(|file| shell::read(file).ok()).unwrap_or_default();
+    fn load(file: Option<JournalFile>) -> Self {
+        let text = file.as_ref().and_then(|file| shell::read(&file.path).ok()).unwrap_or_default();
         let parts = serde_json::from_str(&text).unwrap_or_default();
         Self { file, parts, running_part: String::new(), charged_until: Instant::now() }
     }
@@ -91,12 +102,11 @@ impl Journal {
         self.parts.get(part).is_some_and(PartRecord::has_passed)
     }
 
-    /// Starts or continues a part. Its failed steps will run again.
+    /// Starts or continues a part.
     pub(super) fn begin_part(&mut self, name: &str) -> Result<()> {
         (self.running_part, self.charged_until) = (name.to_owned(), Instant::now());
         let part = self.part();
         (part.has_ended, part.error) = (false, None);
-        part.steps.retain(|_, step| step.error.is_none());
         self.save()
     }
 
@@ -113,7 +123,7 @@ impl Journal {
         name: &str,
         run: impl FnOnce(&mut Tally) -> Result<()>,
     ) -> Result<()> {
-        if self.part().steps.contains_key(name) {
+        if self.part().steps.get(name).is_some_and(|step| step.error.is_none()) {
             return Ok(());
         }
         println!("\n--> {name}");
@@ -125,8 +135,11 @@ impl Journal {
         self.save()
     }
 
-    /// Records that a step cannot run on this machine.
+    /// Records that a step cannot run on this machine, unless it has an earlier result.
     pub(super) fn skip(&mut self, name: &str, reason: &str) -> Result<()> {
+        if self.part().steps.contains_key(name) {
+            return Ok(());
+        }
         self.step(name, |tally| {
             tally.skip(reason);
             Ok(())
@@ -140,8 +153,13 @@ impl Journal {
     fn save(&mut self) -> Result<()> {
         let elapsed = std::mem::replace(&mut self.charged_until, Instant::now()).elapsed();
         self.part().time += elapsed;
+        let has_changed =
+            |file: &mut JournalFile| (file.hash_sources)().ok().as_ref() != Some(&file.sources);
+        if self.file.take_if(has_changed).is_some() {
+            eprintln!("The sources have changed, so the remaining results will not be saved.");
+        }
         let Some(file) = &self.file else { return Ok(()) };
-        shell::write(file, serde_json::to_string_pretty(&self.parts)?)
+        shell::write(&file.path, serde_json::to_string_pretty(&self.parts)?)
     }
 
     /// The failures and skipped checks of these parts, followed by a table with a row for each.
@@ -195,6 +213,8 @@ fn hash_sources() -> Result<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::path::Path;
+
     use anyhow::{anyhow, ensure};
 
     use super::*;
@@ -214,6 +234,16 @@ mod tests {
         Ok(executed)
     }
 
+    /// Opens a journal for `sources` in a checkout whose hash is "current".
+    fn open(path: &Path, sources: &str) -> Journal {
+        let hash_sources = || Ok("current".to_owned());
+        Journal::load(Some(JournalFile {
+            path: path.into(),
+            sources: sources.into(),
+            hash_sources,
+        }))
+    }
+
     fn summary(journal: &Journal) -> String {
         let text = journal.summary(["native", "wasm"].map(String::from).into_iter());
         Vec::from_iter(text.split_whitespace()).join(" ")
@@ -222,7 +252,7 @@ mod tests {
     #[test]
     fn a_resumed_part_runs_only_its_failed_and_remaining_steps() -> Result<()> {
         let file = std::env::temp_dir().join(format!("shardlab-journal-{}", std::process::id()));
-        let reopen = || Journal::load(Some(file.clone()));
+        let reopen = || open(&file, /* sources */ "current");
         assert_eq!(run_steps(&mut reopen(), "a b", /* failing */ "b")?, "ab");
         assert!(summary(&reopen()).contains("native: b: crashed"));
         assert!(summary(&reopen()).contains("native FAILED 10 1 0"));
@@ -237,6 +267,25 @@ mod tests {
         assert!(reopen().has_passed("native"));
         assert!(summary(&reopen()).contains("wasm not run total 40 0 0"));
         Ok(std::fs::remove_file(&file)?)
+    }
+
+    #[test]
+    fn skipping_a_step_does_not_hide_its_failure() -> Result<()> {
+        let mut journal = Journal::load(None);
+        run_steps(&mut journal, "a", /* failing */ "a")?;
+        journal.begin_part("native")?;
+        journal.skip("a", "offline")?;
+        journal.end_part(Ok(()))?;
+        assert!(!journal.has_passed("native"));
+        Ok(())
+    }
+
+    #[test]
+    fn results_are_not_saved_for_sources_that_have_changed() -> Result<()> {
+        let path = std::env::temp_dir().join(format!("shardlab-stale-{}", std::process::id()));
+        run_steps(&mut open(&path, /* sources */ "earlier"), "a", /* failing */ "")?;
+        assert!(!path.exists());
+        Ok(())
     }
 
     #[test]

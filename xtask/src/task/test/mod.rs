@@ -91,12 +91,13 @@ impl Options {
         if self.parts.is_empty() { self.tier_includes(part) } else { self.parts.contains(&part) }
     }
 
-    /// Everything besides the sources that decides what a step checks.
-    fn settings(&self) -> String {
+    /// Everything besides the sources that decides what a step checks. `None` with `--dist`, whose
+    /// page may have been built from any sources.
+    fn settings(&self) -> Option<String> {
         let Self { parts: _, resume: _, full, engine, only, cpu_slowdown, dist } = self;
         let variables =
             ["SHARDLAB_TEST_SCALE", "SHARDLAB_TEST_SEED", "SHARDLAB_CORPORA"].map(std::env::var_os);
-        format!("{full} {engine:?} {only:?} {cpu_slowdown} {dist:?} {variables:?}")
+        dist.is_none().then(|| format!("{full} {engine:?} {only:?} {cpu_slowdown} {variables:?}"))
     }
 }
 
@@ -106,7 +107,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
     if options.full && (options.selects(Part::Native) || options.selects(Part::Vectors)) {
         corpora::ensure_complete()?;
     }
-    let mut runner = Runner { options, journal: Journal::open(&options.settings()) };
+    let mut runner = Runner { options, journal: Journal::open(options.settings()) };
     let parts = || Part::value_variants().iter().copied();
     let selected = Vec::from_iter(parts().filter(|part| options.selects(*part)));
     if !options.resume {
@@ -161,9 +162,9 @@ impl Runner<'_> {
             }
             Part::Doc => self.check_host_and_page("doc --no-deps --keep-going"),
             Part::Vectors => {
-                let mut vectors = harness("vectors")?;
-                vectors.arg(build::oracle_wasm()?).args(self.engine_args()?);
-                self.test("vectors", vectors)
+                let (mut vectors, engines) = (harness("vectors")?, self.engine_args()?);
+                vectors.arg(build::oracle_wasm()?).args(&engines);
+                self.test(&format!("vectors {}", engines.join(" ")), vectors)
             }
             Part::Package => {
                 Engine::Chromium.find_or_install()?;
@@ -279,16 +280,18 @@ impl Runner<'_> {
             e2e.arg(&dist).args(&engines).arg(format!("--slower={cpu_slowdown}")).args(selection);
             Ok(e2e)
         };
+        // A step names its browsers, or a pass in fewer of them could replace a failure.
+        let step = |name: &str| format!("{name} {}", engines.join(" "));
         if !only.is_empty() {
             let selection = Vec::from_iter(only.iter().map(|text| format!("--only={text}")));
-            return self.test("selected flows", flows(&selection)?);
+            return self.test(&step("selected flows"), flows(&selection)?);
         }
         if !full {
-            return self.test("main flows", flows(&["--main".to_owned()])?);
+            return self.test(&step("main flows"), flows(&["--main".to_owned()])?);
         }
         // All flows together take more than an hour, so each module of them is a step.
         for module in shell::stdout(&mut harness("e2e-modules")?)?.lines() {
-            self.test(module, flows(&[format!("--module={module}")])?)?;
+            self.test(&step(module), flows(&[format!("--module={module}")])?)?;
         }
         Ok(())
     }

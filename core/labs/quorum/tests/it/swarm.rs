@@ -23,7 +23,7 @@ const INVARIANTS: [QuorumInvariant; 4] = [
 fn invariants_hold_under_random_faults() {
     let mut totals = Coverage::default();
     let mut failures = Vec::new();
-    // A quick test run samples 16 seeds from the range; a full one uses all.
+    // A quick test run samples 16 seeds from the range; a soak run uses all.
     let seeds = scale::seeds(16, 0..=299);
     for &seed in &seeds {
         let planted_bugs = [];

@@ -470,7 +470,7 @@ impl<A: TestApp> FaultRun<A> {
 fn groups_stay_safe_under_faults_and_quiesce() {
     let mut total = Coverage::default();
     let mut failed_runs = Vec::new();
-    // The default test run samples 8 of these seeds; the full suite runs them all.
+    // The default test run samples 8 of these seeds; a soak run uses them all.
     for seed in scale::seeds(8, 0..=99) {
         let RunReport { coverage, failures } = match seed % 2 {
             0 => FaultRun::<ChecksumApp>::new(seed).run_and_check(),

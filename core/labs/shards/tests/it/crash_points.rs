@@ -4,7 +4,7 @@
 //! microseconds.
 //!
 //! The crash points are sampled: every 997th by default and every 113th in the full test suite.
-//! The full suite divides its stride by `SHARDLAB_TEST_SCALE`, so setting that to 113 tries them
+//! A soak run divides its stride by `SHARDLAB_TEST_SCALE`, so setting that to 113 tries them
 //! all.
 
 use shardlab_base::Time;

@@ -138,7 +138,7 @@ fn run_seed(seed: u64, extra: &str) -> SeedReport<5> {
 
 #[test]
 fn migrations_neither_lose_nor_leak_data() {
-    // A quick test run samples a few of the seeds; a full one uses all.
+    // A quick test run samples a few of the seeds; a soak run uses all.
     let quick_seed_count = 8;
     let seeds = scale::seeds(quick_seed_count, 1..=100);
     // `sweep` fails on any violation, and sums the counters over all seeds.
