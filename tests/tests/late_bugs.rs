@@ -4,6 +4,9 @@
 //! scenario starts with a *healthy period* of harmless activity, and then provokes the bug. All its
 //! expectations must hold without the bug. With the bug, none may fail during the healthy period,
 //! and each must fail afterwards unless it is marked `# unaffected`.
+//!
+//! Pruning must not undo a finding either. The bugs' pinned cases, which fail early, are therefore
+//! prolonged by the same period, and every expectation that failed must still fail.
 
 use shardlab::LABS;
 use shardlab::labs::sql::parts::bugs::PART_BUGS;
@@ -31,6 +34,17 @@ const HEALTHY_SECONDS: [(&str, u64); 8] = [
 /// The observers of SQL parts prune every 5 s.
 const PART_HEALTHY_SECONDS: u64 = 36;
 
+fn failures(session: &Session) -> Vec<String> {
+    let verdicts = session.verdicts().into_iter();
+    let failed = verdicts.filter(|verdict| verdict.outcome() == Outcome::Failed);
+    failed.map(|verdict| verdict.text).collect()
+}
+
+fn with_end(scenario: &str, seconds: u64) -> String {
+    let other_lines = Vec::from_iter(scenario.lines().filter(|line| !line.starts_with("end ")));
+    format!("{}\nend {seconds}s", other_lines.join("\n"))
+}
+
 /// A planted bug and the scenario that provokes it late.
 struct LateCase {
     bug: &'static str,
@@ -54,9 +68,7 @@ impl LateCase {
     fn failures_with_bug(&self, scenario: &str) -> Vec<String> {
         let session = run_headless(LABS, &format!("{scenario}\nbug {}", self.bug));
         assert!(session.truncation().is_none(), "{} exceeds the event budget", self.bug);
-        let verdicts = session.verdicts().into_iter();
-        let failed = verdicts.filter(|verdict| verdict.outcome() == Outcome::Failed);
-        failed.map(|verdict| verdict.text).collect()
+        failures(&session)
     }
 
     fn assert_holds_without_bug(&self) {
@@ -69,11 +81,7 @@ impl LateCase {
 
     /// Ends the run early, because the time of a verdict may be later than that of the violation.
     fn assert_starts_healthy(&self) {
-        let early_end = format!("end {}s", self.healthy_seconds);
-        let mut lines: Vec<&str> =
-            self.scenario.lines().filter(|line| !line.starts_with("end ")).collect();
-        lines.push(&early_end);
-        let failures = self.failures_with_bug(&lines.join("\n"));
+        let failures = self.failures_with_bug(&with_end(&self.scenario, self.healthy_seconds));
         assert!(failures.is_empty(), "{} violates {failures:?} too early", self.bug);
     }
 
@@ -97,4 +105,29 @@ fn every_planted_bug_is_caught_after_several_windows() {
         case.assert_starts_healthy();
         case.assert_caught();
     });
+}
+
+#[test]
+#[ignore = "full tier: simulates several minutes for each planted bug"]
+fn a_longer_run_withdraws_no_violation() {
+    let mut case_count = 0;
+    for (lab, pruning_seconds) in HEALTHY_SECONDS {
+        let cases = files::scenarios(&files::root().join(format!("core/labs/{lab}/tests/bugs")));
+        case_count += cases.len();
+        scale::par_map(&cases, |case| {
+            let short = run_headless(LABS, &case.text);
+            let (early, end_seconds) = (failures(&short), short.end().0.div_ceil(1_000_000));
+            assert!(!early.is_empty(), "{} violates nothing", case.name);
+            let long = run_headless(LABS, &with_end(&case.text, end_seconds + pruning_seconds));
+            let late = failures(&long);
+            // A bound on a metric is judged at the end, which a truncated run does not reach.
+            let is_excused =
+                |text: &str| long.truncation().is_some() && text.contains(['=', '<', '>']);
+            let withdrawn = Vec::from_iter(
+                early.iter().filter(|text| !late.contains(text) && !is_excused(text)),
+            );
+            assert!(withdrawn.is_empty(), "{} no longer violates {withdrawn:?}", case.name);
+        });
+    }
+    assert_eq!(case_count, LABS.bugs().count());
 }

@@ -18,6 +18,7 @@ mod isolation_specs;
 mod late_bugs;
 mod links;
 mod long_runs;
+mod overload;
 mod postgres_applications;
 mod postgres_fixtures;
 mod postgres_isolation;

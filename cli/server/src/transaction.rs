@@ -7,8 +7,11 @@
 //!
 //! The engine's DDL is not transactional, but drivers and migration tools send it inside blocks. As
 //! in MySQL, DDL therefore commits the block so far. A later rollback fails, so that no client
-//! believes that the block was undone. For example, after BEGIN, INSERT, CREATE TABLE and ROLLBACK,
-//! the row and the table both remain, and the ROLLBACK returns an error.
+//! believes that the DDL was undone.
+//!
+//! That would be too late for a test that relies on its rollback to remove its rows. DDL is
+//! therefore refused in a block that has written any, unless the session has set
+//! `shardlab.ddl_commits`, as a migration that mixes the two must.
 //!
 //! The crate root defines *batch* and *block*.
 
@@ -22,8 +25,12 @@ use shardlab_sql::parse::cursor::CursorCommand;
 use shardlab_sql::parse::statement::{
     SessionCommand, Statement, TransactionControl as Control, TransactionModes,
 };
+use shardlab_sql::value::parse_boolean;
 use shardlab_sql::{Reply, SqlError, SqlResult, SqlState};
 use std::rc::Rc;
+
+/// The session variable that lets DDL commit the writes before it.
+const DDL_COMMITS_VARIABLE: &str = "shardlab.ddl_commits";
 
 /// The server's bookkeeping for a connection's current transaction, as the client sees it. The
 /// locks and writes belong to the cluster's session.
@@ -192,12 +199,18 @@ impl Connection<'_> {
         if block.has_savepoints {
             return Err(unsupported("DDL after a savepoint"));
         }
+        let has_writes = !self.cluster().footprint(self.id).written.is_empty();
+        if has_writes && !self.may_ddl_commit_writes() {
+            return Err(unsupported("DDL after a write in the same transaction").hint(format!(
+                "DDL cannot be rolled back, and would commit the write; \
+                 commit first, or allow that with SET {DDL_COMMITS_VARIABLE} = on"
+            )));
+        }
         if !self.transaction.has_committed_ddl {
             self.send_warning(
                 &unsupported("transactional DDL").hint("DDL commits the transaction so far"),
             );
         }
-        let has_writes = !self.cluster().footprint(self.id).written.is_empty();
         // The commit ends the effect of SET LOCAL. The DDL is therefore given the block's timeouts,
         // on which migrations rely, and the variables are restored below.
         let timeouts = self.timeouts();
@@ -219,6 +232,12 @@ impl Connection<'_> {
         *self.cluster().variables(self.id) = variables;
         *self.cluster().constraint_modes(self.id) = constraint_modes;
         result
+    }
+
+    fn may_ddl_commit_writes(&self) -> bool {
+        let mut cluster = self.cluster();
+        let value = cluster.variables(self.id).get(DDL_COMMITS_VARIABLE);
+        value.is_ok_and(|value| parse_boolean(value) == Some(true))
     }
 
     /// Commits the block that the server opened, or rolls it back if it has failed.

@@ -20,6 +20,7 @@ use crate::{Duration, NodeId, Rng, Time};
 use alloc::vec::Vec;
 use core::fmt::Debug;
 use core::hash::Hash;
+use core::num::NonZeroU32;
 
 /// A protocol node: a deterministic state machine that does no IO.
 pub trait Machine: Clone + Debug + Sized {
@@ -115,6 +116,46 @@ pub enum Input<M: Machine> {
     WriteFailed(WriteError),
 }
 
+/// Tells an overloaded receiver what may wait, and what it may drop.
+///
+/// A server that handles everything in the order of arrival gets less done the more it is asked
+/// for. Each step of a request waits behind all newer requests, so every one times out after it has
+/// used up some CPU time. The server therefore finishes the work that it has begun before it admits
+/// more, and drops a request whose sender will have stopped waiting. The default describes a
+/// message that does neither, such as a reply or a heartbeat.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Admission {
+    /// The message begins new work, and so yields to all other messages under overload.
+    pub is_new_work: bool,
+    /// The message is dropped if any one queue would delay it or its answer by more than this many
+    /// microseconds: that of the link, or of the receiver's CPU, disk or network interface. This is
+    /// a duration, because the two nodes' clocks may disagree.
+    max_wait: Option<NonZeroU32>,
+}
+
+impl Admission {
+    /// New work for which the sender waits as long as it takes.
+    pub const NEW_WORK: Self = Self { is_new_work: true, max_wait: None };
+
+    /// Adds a deadline: the sender needs its answer within `timeout`. A quarter of that is set aside
+    /// for the work itself, or a full queue would start every request just too late.
+    #[must_use]
+    pub fn within(self, timeout: Duration) -> Self {
+        let micros = u32::try_from(timeout.scaled(/* percent */ 75).0.max(1));
+        Self { max_wait: micros.ok().and_then(NonZeroU32::new), ..self }
+    }
+
+    #[must_use]
+    pub fn has_deadline(self) -> bool {
+        self.max_wait.is_some()
+    }
+
+    #[must_use]
+    pub fn has_expired_after(self, wait: Duration) -> bool {
+        self.max_wait.is_some_and(|micros| wait.0 > micros.get().into())
+    }
+}
+
 /// An action that the simulator performs for a machine.
 #[derive(Clone, Debug)]
 #[repr(u32)]
@@ -122,6 +163,7 @@ pub enum Effect<M: Machine> {
     Send {
         to: NodeId,
         message: M::Message,
+        admission: Admission,
     },
     /// Sets a timer, replacing any equal one.
     SetTimer {
@@ -165,7 +207,9 @@ impl<M: Machine> Effect<M> {
     #[inline]
     fn lift<O: Embeds<M>>(self) -> Effect<O> {
         match self {
-            Self::Send { to, message } => Effect::Send { to, message: message.into() },
+            Self::Send { to, message, admission } => {
+                Effect::Send { to, message: message.into(), admission }
+            }
             Self::SetTimer { timer, after } => Effect::SetTimer { timer: timer.into(), after },
             Self::CancelTimer(timer) => Effect::CancelTimer(timer.into()),
             Self::ReadDisk { timer, bytes } => Effect::ReadDisk { timer: timer.into(), bytes },
@@ -257,7 +301,12 @@ impl<'a, M: Machine> Context<'a, M> {
 
     #[inline]
     pub fn send(&mut self, to: NodeId, message: M::Message) {
-        self.emit(Effect::Send { to, message });
+        self.send_with(to, message, Admission::default());
+    }
+
+    #[inline]
+    pub fn send_with(&mut self, to: NodeId, message: M::Message, admission: Admission) {
+        self.emit(Effect::Send { to, message, admission });
     }
 
     pub fn set_timer(&mut self, timer: M::Timer, after: Duration) {
@@ -311,8 +360,21 @@ impl<'a, M: Machine> Context<'a, M> {
         convert: impl Fn(Effect<N>) -> Effect<M>,
         run: impl FnOnce(&mut Context<'_, N>) -> T,
     ) -> T {
+        self.run_filtered(|effect| Some(convert(effect)), run)
+    }
+
+    /// Like `run_mapped`, but `convert` may also discard an effect.
+    pub fn run_filtered<N: Machine, T>(
+        &mut self,
+        mut convert: impl FnMut(Effect<N>) -> Option<Effect<M>>,
+        run: impl FnOnce(&mut Context<'_, N>) -> T,
+    ) -> T {
         let sink = &mut self.sink;
-        let mut outer = |effect: Effect<N>| sink.push(convert(effect));
+        let mut outer = |effect: Effect<N>| {
+            if let Some(effect) = convert(effect) {
+                sink.push(effect);
+            }
+        };
         run(&mut Context {
             id: self.id,
             now: self.now,

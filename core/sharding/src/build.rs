@@ -22,6 +22,11 @@ use shardlab_runtime::lab::setup::{Builder, JoiningNode, TopologyChange};
 use shardlab_runtime::lab::{ClusterView, Lab};
 use shardlab_sim::PowerState;
 
+/// A node should have time for this many messages between two polls.
+const MESSAGES_PER_POLL: u64 = 30;
+/// Reports of load travel with the polls, and expire after a second.
+const MAX_STRETCHED_POLL_PERIOD: Duration = Duration::millis(800);
+
 /// A replica that lost its disk may not vote until its Raft group *readmits* it. This bounds how
 /// long that takes.
 pub const MAX_READMISSION_TIME: Duration = Duration::seconds(8);
@@ -59,6 +64,13 @@ pub struct ServerConfig<S: Service> {
 }
 
 impl<S: Service> ServerConfig<S> {
+    /// The time between the polls of a node on which a message takes `message_cost`. The replies to
+    /// a poll go before new requests, so a slow node polls less often, or it would do little else.
+    pub(crate) fn poll_period(&self, message_cost: Duration) -> Duration {
+        let affordable = Duration(message_cost.0.saturating_mul(MESSAGES_PER_POLL));
+        self.poll_interval.max(affordable.min(MAX_STRETCHED_POLL_PERIOD))
+    }
+
     /// The default settings for `node`. Replaces `host.groups` with the node's initial groups.
     #[must_use]
     pub fn new(layout: &ClusterLayout, node: NodeId, host: host::Config) -> Self {

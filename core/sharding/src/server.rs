@@ -572,7 +572,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Trace events and replies were already consumed by `process_effects`.
     fn emit_effect(effect: Effect<Host<ShardsApp<S>>>, ctx: &mut ServerContext<'_, H>) {
         match effect {
-            Effect::Send { to, message } => ctx.send(to, ShardingMessage::Raft(message).into()),
+            Effect::Send { to, message, .. } => ctx.send(to, ShardingMessage::Raft(message).into()),
             Effect::SetTimer { timer, after } => {
                 ctx.set_timer(ShardingTimer::Raft(timer).into(), after);
             }

@@ -518,6 +518,20 @@ impl Network {
         !self.partitions.is_empty() && from != to && self.link(from, to).partitioned
     }
 
+    /// How long a message that `node` sends at `now` waits for its network interface.
+    #[must_use]
+    pub fn nic_backlog(&self, now: Time, node: NodeId) -> Duration {
+        self.nics.get(node.index()).map_or(Duration::ZERO, |nic| nic.busy_until.since(now))
+    }
+
+    /// How long a message that is sent at `now` waits for its sender's interface and its link.
+    pub fn send_backlog(&mut self, now: Time, from: NodeId, to: NodeId) -> Duration {
+        if from == to {
+            return Duration::ZERO;
+        }
+        self.nic_backlog(now, from).max(self.link(from, to).busy_until.since(now))
+    }
+
     /// Decides whether and when a message of `bytes` that is sent at `now` arrives.
     pub fn transmit(&mut self, now: Time, from: NodeId, to: NodeId, bytes: u64) -> LinkOutcome {
         if from == to {

@@ -76,6 +76,8 @@ pub enum LossReason {
     Dropped = 3,
     /// The receiver was paused, and its receive buffer was full.
     BufferFull = 4,
+    /// The deadline passed while the message waited for the receiver's CPU.
+    Expired = 5,
 }
 
 /// Event metadata that is excluded from the trace hash: a link rule's index or a severity score.

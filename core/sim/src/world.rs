@@ -26,9 +26,10 @@ use super::trace::{Event, Fault, LossReason, NO_CAUSE, SimEventKind};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
+use cpu::QueuedMessage;
 pub use cpu::{CpuLoad, NodeCostChange, ProcessedMessage};
 use shardlab_base::hash::tagged;
-use shardlab_base::machine::{Context, Effect, Input, Machine, RequestId, WriteError};
+use shardlab_base::machine::{Admission, Context, Effect, Input, Machine, RequestId, WriteError};
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use slot::{ActiveTimer, NodeSlot, Outgoing, ScheduledEvent, TraceWriter};
 use write::sync;
@@ -272,11 +273,15 @@ impl<M: Machine> World<M> {
             return true;
         }
         match scheduled {
-            ScheduledEvent::Arrival { from, to, send_seq, bytes, message, .. } => {
+            ScheduledEvent::Arrival { from, to, send_seq, bytes, message, admission, .. } => {
                 let reason = if self.network.blocks(from, to) {
                     Some(LossReason::Partitioned)
                 } else if slot.power == PowerState::Down {
                     Some(LossReason::ReceiverDown)
+                } else if admission.has_deadline()
+                    && admission.has_expired_after(slot.output_backlog(self.now, to, &self.network))
+                {
+                    Some(LossReason::Expired)
                 } else {
                     None
                 };
@@ -284,7 +289,15 @@ impl<M: Machine> World<M> {
                     self.trace.write(out, self.now, to, send_seq, SimEventKind::Lost { reason });
                 } else if slot.cpu.is_some() {
                     // CPU time is simulated for this node, so the message queues for processing.
-                    self.enqueue_message(to, from, send_seq, bytes, message);
+                    let queued = QueuedMessage {
+                        from,
+                        send_seq,
+                        bytes,
+                        admission,
+                        arrived_at: self.now,
+                        message,
+                    };
+                    self.enqueue_message(to, queued, out);
                 } else {
                     self.last_delivered_bytes = bytes;
                     let delivered = SimEventKind::Delivered { from };
@@ -449,7 +462,9 @@ impl<M: Machine> World<M> {
     fn execute_effects(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         while let Some(effect) = self.effects.pop() {
             match effect {
-                Effect::Send { to, message } => self.send(node, to, message, cause, out),
+                Effect::Send { to, message, admission } => {
+                    self.send(node, to, message, admission, cause, out);
+                }
                 Effect::SetTimer { timer, after } => {
                     // `after` is on the node's drifting clock; convert it to true time.
                     let due = self.now + self.nodes[node.index()].clock.true_duration(after);
@@ -492,6 +507,7 @@ impl<M: Machine> World<M> {
         from: NodeId,
         to: NodeId,
         message: M::Message,
+        admission: Admission,
         cause: u32,
         out: &mut Vec<Event<M>>,
     ) {
@@ -501,13 +517,22 @@ impl<M: Machine> World<M> {
         let outgoing = Outgoing { to, bytes, message: &message };
         let send_seq = self.trace.write_sent(out, now, from, cause, &outgoing);
         let receiver_exists = to.index() < self.nodes.len();
+        if admission.has_deadline()
+            && receiver_exists
+            && admission.has_expired_after(self.network.send_backlog(now, from, to))
+        {
+            let lost = SimEventKind::Lost { reason: LossReason::Expired };
+            self.trace.write(out, now, to, send_seq, lost);
+            return;
+        }
         let outcome = if receiver_exists {
             self.network.transmit(now, from, to, size)
         } else {
             // A machine may address a node that has not been added. Its message is simply lost.
             LinkOutcome::Lost
         };
-        let arrival = ScheduledEvent::Arrival { from, to, send_seq, sent_at: now, bytes, message };
+        let arrival =
+            ScheduledEvent::Arrival { from, to, send_seq, sent_at: now, bytes, admission, message };
         match outcome {
             LinkOutcome::Arrives(due) => self.queue.push(due, arrival),
             LinkOutcome::Duplicated { original_at, duplicate_at } => {
@@ -531,7 +556,7 @@ fn as_in_flight_message<M: Machine>(
     scheduled: &ScheduledEvent<M>,
 ) -> Option<InFlightMessage<'_, M::Message>> {
     match scheduled {
-        ScheduledEvent::Arrival { from, to, send_seq, sent_at, bytes, message } => {
+        ScheduledEvent::Arrival { from, to, send_seq, sent_at, bytes, message, .. } => {
             Some(InFlightMessage {
                 send_seq: *send_seq,
                 from: *from,

@@ -116,6 +116,7 @@ fn only_invariant_keywords_resolve_and_known_ones_are_checked_at_end() {
         [
             "replicated",
             "linearizable",
+            "service-restored",
             "membership-converged",
             "converged",
             "settled",

@@ -123,6 +123,8 @@ pub enum TrafficEvent {
     Shed {
         kind: Rc<str>,
     },
+    /// The oldest queued request has waited for too long, and is shed.
+    Expired,
     Began {
         client: u32,
         txn: u64,
@@ -178,6 +180,7 @@ tagged!(TrafficEvent {
     10 AuditFinished { totals },
     11 AuditFailed { error },
     12 WrongResult { txn, description },
+    13 Expired,
 });
 
 impl TrafficEvent {
@@ -189,6 +192,7 @@ impl TrafficEvent {
             Self::SetupFailed { error } => format!("workload set-up statement failed: {error}"),
             Self::Started { summary, .. } => format!("workload started: {summary}"),
             Self::Queued { kind } => format!("{kind} request queued: all clients are busy"),
+            Self::Expired => "a queued request shed: it has waited for too long".into(),
             Self::Shed { kind } => format!("{kind} request shed: the queue is full"),
             Self::Began { client, txn, kind, origin } => {
                 let verb = if *origin == Origin::Retry { "retried" } else { "began" };

@@ -101,6 +101,10 @@ impl TrafficMetrics {
                 self.queue.push_back(OpenRequest { kind: kind.clone(), arrived_at: time });
             }
             TrafficEvent::Shed { kind } => self.update(kind, |stats| stats.shed += 1),
+            TrafficEvent::Expired => {
+                let Some(OpenRequest { kind, arrived_at }) = self.queue.pop_front() else { return };
+                self.update(&kind, |stats| stats.expire(time.since(arrived_at)));
+            }
             TrafficEvent::Began { client, kind, origin, .. } if *origin != Origin::Retry => {
                 let queued = if *origin == Origin::Queue { self.queue.pop_front() } else { None };
                 let request =

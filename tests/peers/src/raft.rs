@@ -218,7 +218,7 @@ impl ShardlabCluster {
             let mut stored_timer = None;
             for effect in effects.drain(..) {
                 match effect {
-                    Effect::Send { to, message } => self.queue.push_back((id, to, message)),
+                    Effect::Send { to, message, .. } => self.queue.push_back((id, to, message)),
                     Effect::Persist(write) => write.apply(durable),
                     Effect::SetTimer { timer: timer @ ours::Timer::Stored(_), .. } => {
                         stored_timer = Some(timer);

@@ -209,8 +209,8 @@ pub const PRODUCTS: &[Preset] = &[
         name: "Citus",
         models: "A coordinator and 32 shards on three workers, with tenants placed by the Citus \
             hash function.",
-        omits: "Its planner and rebalancer. Reads here share one snapshot across shards; in \
-            Citus they do not.",
+        omits: "Its planner and rebalancer. Citus has no timestamp oracle. Here, transaction \
+            blocks and statements on several shards use one, and so share a snapshot.",
         hardware: "No replicas (its default), on small machines",
         challenges: challenges::sharded::UNREPLICATED_SQL,
         statements: include_str!("../presets/citus.lab"),
@@ -219,8 +219,9 @@ pub const PRODUCTS: &[Preset] = &[
         id: "vitess",
         name: "Vitess",
         models: "Stateless gateways that route to replicated shards by the Vitess hash vindex.",
-        omits: "MySQL, its replication (Raft stands in) and VReplication. Cross-shard commits \
-            here are always atomic.",
+        omits: "MySQL, its replication (Raft stands in) and VReplication. Vitess has no \
+            timestamp oracle. Here, transaction blocks and statements on several shards use one, \
+            and cross-shard commits are always atomic.",
         hardware: "3 replicas on small machines",
         challenges: challenges::sharded::SQL,
         statements: include_str!("../presets/vitess.lab"),

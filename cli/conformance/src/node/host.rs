@@ -165,10 +165,10 @@ impl<S: Service> Host<S> {
             let is_local = matches!(&effect, Effect::Send { to, .. } if self.contains(*to));
             let Some(hosted) = self.machines.get_mut(&node) else { return };
             match effect {
-                Effect::Send { to, message } if is_local => {
+                Effect::Send { to, message, .. } if is_local => {
                     self.local_queue.push(LocalMessage { from: node, to, message });
                 }
-                Effect::Send { to, message } => {
+                Effect::Send { to, message, .. } => {
                     self.outbox.push(HostOutput::Send { from: node, to, message });
                 }
                 Effect::SetTimer { timer, after: SimDuration(micros) } => {

@@ -158,6 +158,7 @@ pub(super) struct AuditChecker {
     pub(super) audits_after_commit: u64,
     pub(super) fractured_audit: FirstViolation,
     pub(super) stale_audit: FirstViolation,
+    pub(super) is_last_audit_stale: bool,
     pub(super) misordered_audit: FirstViolation,
 }
 
@@ -304,10 +305,9 @@ impl AuditChecker {
         }
         let at_start = self.known_at_audit_start.remove(&event.txn.client).unwrap_or_default();
         let mut sagas = at_start.unfinished_sagas.iter();
-        if self.stale_audit.is_none()
-            && (at_start.is_missed_by(audit)
-                || sagas.any(|saga| has_missed_leg(audit, saga, ledger)))
-        {
+        self.is_last_audit_stale =
+            at_start.is_missed_by(audit) || sagas.any(|saga| has_missed_leg(audit, saga, ledger));
+        if self.is_last_audit_stale {
             let description =
                 format!("{name} missed a transfer that committed before the audit began");
             self.stale_audit.get_or_insert(Violation { seq, description });

@@ -129,7 +129,7 @@ impl Clients {
             Auditor { attempt: audit.attempt, started_at: Some(ctx.now), shard_reads: Vec::new() };
         self.auditors.insert(auditor_id, auditor);
         ctx.trace(BankEvent::without_cost(audit, BankEventKind::AuditStarted));
-        ctx.set_timer(Timer::Audit { auditor_id }, self.config.attempt_timeout);
+        ctx.set_timer(Timer::Audit { auditor_id }, self.config.settings.attempt_timeout);
         match (self.config.settings.clock, self.config.timestamp_node) {
             (TimestampSource::Oracle, Some(to)) => {
                 self.router.send(to, Message::GetTimestamp(audit, TimestampPurpose::Read), ctx);

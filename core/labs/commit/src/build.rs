@@ -191,6 +191,7 @@ impl Setup for Spec {
             initial_total: i64::from(self.accounts - 1) * self.initial_balance
                 + initial_shared_balance,
             timeout: protocol_timeout,
+            attempt_timeout,
             bugs: bugs.into(),
         });
         self.install(&first_replicas, &settings, builder);
@@ -208,7 +209,6 @@ impl Setup for Spec {
                 TransferPattern::Across(self.shards_per_txn)
             },
             accounts: self.accounts,
-            attempt_timeout,
             workload_end: self.workload_end,
         };
         builder.install(client_node, ProcessConfig::Clients(Rc::new(config)));

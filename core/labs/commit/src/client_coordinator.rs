@@ -18,7 +18,7 @@ impl Clients {
         if self.config.settings.coordinator == Some(ctx.id) {
             // Clients tell a coordinator's restarts apart by its incarnation: its boot time.
             self.incarnations.insert(ctx.id, ctx.now);
-            let mut coordinator = BankNode::new(&self.config.settings, state, ctx.now);
+            let mut coordinator = BankNode::new(ctx.id, &self.config.settings, state, ctx.now);
             coordinator.recover(ctx);
             self.local_coordinator = Some(coordinator);
         }

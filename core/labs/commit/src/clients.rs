@@ -42,8 +42,6 @@ pub struct ClientsConfig {
     /// The declared pattern of the background transfers.
     pub pattern: TransferPattern,
     pub accounts: u32,
-    /// Timeout of one attempt.
-    pub attempt_timeout: Duration,
     /// The background workload stops at this time.
     pub workload_end: Time,
 }
@@ -248,7 +246,7 @@ impl Clients {
             ctx.trace(BankEvent::without_cost(txn, BankEventKind::Requested(transfer.clone())));
             let incarnation = self.incarnations.get(&to).copied().unwrap_or_default();
             self.router.send(to, Message::Transfer { transfer, incarnation }, ctx);
-            ctx.set_timer(Timer::ClientTimeout { client_id }, self.config.attempt_timeout);
+            ctx.set_timer(Timer::ClientTimeout { client_id }, settings.attempt_timeout);
         }
     }
 

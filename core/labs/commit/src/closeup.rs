@@ -15,7 +15,7 @@ use self::clocks::ClocksView;
 use self::percolator::PercolatorColumns;
 use crate::coordinator::{ActiveTransfer, CoordinatorPhase};
 use crate::ledger::{GlobalLedger, logged_state};
-use crate::message::{BankEventKind, Leg, TransferOutcome};
+use crate::message::{BankEventKind, Leg};
 use crate::metrics::{BankMetrics, TransferTimeline};
 use crate::node::BankNode;
 use crate::spec::Protocol;
@@ -47,7 +47,7 @@ pub struct BankDetails {
     pub estimates: Vec<i64>,
     /// The sum of all balances once the transfers in flight have finished.
     pub eventual_total: i64,
-    /// The last audit missed a recent transfer that was acknowledged before the audit began.
+    /// The checker found that the last audit missed a transfer, whatever total it read.
     pub is_audit_stale: bool,
 }
 
@@ -82,6 +82,7 @@ pub fn details(session: &Session, cluster: usize, transfer: Option<&str>) -> Opt
     let timeline = transfer.and_then(|name| {
         metrics.timelines.iter().rfind(|timeline| display::txn_name(timeline.transfer.txn) == name)
     });
+    let monitor = session.playback_run().monitors.get(cluster)?.as_ref()?.get::<Process>()?;
     let bank = Inspector { cluster: view.cluster, ledger, timeline };
     let logs =
         bank.ledger.nodes.iter().filter_map(|node| {
@@ -100,7 +101,7 @@ pub fn details(session: &Session, cluster: usize, transfer: Option<&str>) -> Opt
         clocks: clocks::clocks(&bank),
         estimates: bank.estimates(metrics),
         eventual_total: bank.ledger.eventual_total(),
-        is_audit_stale: bank.is_audit_stale(metrics),
+        is_audit_stale: monitor.audits.is_last_audit_stale,
     })
 }
 
@@ -242,26 +243,6 @@ impl Inspector<'_> {
             SagaProgress::Refused
         } else {
             SagaProgress::NotRun
-        })
-    }
-
-    /// Whether the last audit missed a transfer that had been acknowledged before the audit began.
-    /// Such an audit may still find the right total, so the sum alone does not reveal it.
-    fn is_audit_stale(&self, metrics: &BankMetrics) -> bool {
-        let (Some(audit), Some(ended_at)) = (&metrics.last_audit, metrics.last_audit_ended_at)
-        else {
-            return false;
-        };
-        metrics.timelines.iter().any(|TransferTimeline { transfer, steps }| {
-            // The audit began one `latency` before it ended.
-            let was_acknowledged = steps.iter().any(|step| {
-                matches!(step.kind, BankEventKind::Completed(TransferOutcome::Committed, _))
-                    && step.at + audit.latency < ended_at
-            });
-            let is_seen = audit.subtotals.iter().any(|subtotal| {
-                subtotal.latest_attempts.get(&transfer.txn.client) >= Some(&transfer.txn.attempt)
-            });
-            was_acknowledged && !is_seen
         })
     }
 }

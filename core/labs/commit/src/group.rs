@@ -98,7 +98,7 @@ impl RaftProcess<ReplicatedWal> for Process {
         let result = run(&mut inner);
         for effect in effects {
             match effect {
-                Effect::Send { to, message } => ctx.send(to, Message::Raft(Rc::new(message))),
+                Effect::Send { to, message, .. } => ctx.send(to, Message::Raft(Rc::new(message))),
                 Effect::SetTimer { timer, after } => ctx.set_timer(Timer::Raft(timer), after),
                 Effect::CancelTimer(timer) => ctx.cancel_timer(Timer::Raft(timer)),
                 Effect::Persist(write) => ctx.persist(DiskWrite::Raft(Box::new(write))),
@@ -205,7 +205,7 @@ impl GroupMember {
                 ctx.send(*node, Message::NewLeader(incarnation));
             }
         }
-        let node = BankNode::new(&self.settings, state, incarnation);
+        let node = BankNode::new(ctx.id, &self.settings, state, incarnation);
         self.replication.start_primary(node);
         self.run_primary(ctx, BankNode::recover);
     }

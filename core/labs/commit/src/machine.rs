@@ -69,7 +69,7 @@ impl Machine for Process {
     fn boot(config: &ProcessConfig, disk: &BankDisk, ctx: &mut Context<'_, Self>) -> Self {
         match config {
             ProcessConfig::Node(settings) => {
-                let mut node = BankNode::new(settings, &disk.state, ctx.now);
+                let mut node = BankNode::new(ctx.id, settings, &disk.state, ctx.now);
                 node.recover(ctx);
                 Self::Node(Box::new(node))
             }

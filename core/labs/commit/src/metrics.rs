@@ -83,7 +83,6 @@ pub struct BankMetrics {
     /// The first event in which a shard had to ask for an outcome.
     first_in_doubt_seq: Option<u32>,
     pub last_audit: Option<Rc<AuditResult>>,
-    pub(super) last_audit_ended_at: Option<Time>,
     pub(super) audit_latency: RequestLatency,
     audits_begun: u64,
     failed_audits: u64,
@@ -259,7 +258,6 @@ impl BankMetrics {
             }
             BankEventKind::AuditRestarted => self.audit_restarts += 1,
             BankEventKind::AuditCompleted(audit) => {
-                self.last_audit_ended_at = Some(at);
                 self.audit_latency.succeed(txn.client, audit.latency, at);
                 self.last_audit = Some(audit.clone());
             }

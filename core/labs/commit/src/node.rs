@@ -31,6 +31,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::machine::{Context, Input};
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::client::RetransmissionPolicy;
 
 /// A shard, coordinator or timestamp oracle. One node can play several of these roles at once.
 #[derive(Clone, Debug)]
@@ -56,6 +57,11 @@ pub struct BankNode {
     /// Calvin: whether each debited shard has sufficient funds.
     pub(super) funds_checks: BTreeMap<AttemptId, BTreeMap<NodeId, bool>>,
     pub(super) expiry: Expiry,
+    /// Limits the requests that timers repeat. Their timeout is a setting of the protocol, because
+    /// it also decides when a transfer aborts.
+    retransmission: RetransmissionPolicy,
+    /// The current step handles a timeout, so any request that it sends has been sent before.
+    is_retransmitting: bool,
     /// Records collected since `begin_batch`.
     batch: Option<Vec<WalRecord>>,
     /// Parallel commits: prepare timestamps collected from other participants while in doubt.
@@ -77,6 +83,7 @@ const RECOVERY_DELAY: Duration = Duration::millis(1);
 impl BankNode {
     /// Restores a node from its `durable` state. The caller must then call `recover`.
     pub(super) fn new(
+        id: NodeId,
         settings: &Rc<BankSettings>,
         durable: &DurableState,
         incarnation: Time,
@@ -99,6 +106,8 @@ impl BankNode {
             reorder_buffer: BTreeMap::new(),
             funds_checks: BTreeMap::new(),
             expiry: Expiry::default(),
+            retransmission: RetransmissionPolicy::new(id, settings.timeout, settings.timeout),
+            is_retransmitting: false,
             batch: None,
             recovery_votes: BTreeMap::new(),
             unreported_messages: 0,
@@ -158,8 +167,13 @@ impl BankNode {
 
     /// Sends a message and counts it toward the protocol's cost.
     pub(super) fn send(&mut self, to: NodeId, message: Message, ctx: Ctx<'_, '_>) {
+        let is_copy = self.is_retransmitting && message.expects_reply(self.settings.protocol);
+        if is_copy && !self.retransmission.try_retransmit(to, ctx.now) {
+            return;
+        }
         self.unreported_messages += u32::from(to != ctx.id && message.is_protocol_message());
-        ctx.send(to, message);
+        let admission = message.admission(&self.settings);
+        ctx.send_with(to, message, admission);
     }
 
     pub(super) fn respond(
@@ -382,6 +396,7 @@ impl BankNode {
     }
 
     pub(super) fn on_message(&mut self, from: NodeId, message: Message, ctx: Ctx<'_, '_>) {
+        self.retransmission.on_answer(from);
         match message {
             Message::Transfer { transfer, incarnation } => {
                 self.on_transfer(from, transfer, incarnation, ctx);
@@ -441,7 +456,7 @@ impl BankNode {
 
     fn on_timer(&mut self, timer: Timer, ctx: Ctx<'_, '_>) {
         match timer {
-            Timer::InDoubt(txn) => self.on_in_doubt_timeout(txn, ctx),
+            Timer::InDoubt(txn) => self.retransmitting(|node| node.on_in_doubt_timeout(txn, ctx)),
             Timer::CoordinatorTimeout(txn) => self.on_coordinator_timeout(txn, ctx),
             Timer::WakeWaiters => self.wake_next_waiter(ctx),
             Timer::Gossip => self.gossip(ctx),
@@ -461,13 +476,23 @@ impl BankNode {
         {
             return self.commit_after_wait(txn, timestamp, ctx);
         }
-        match self.settings.protocol {
-            Protocol::TwoPhase => self.on_two_phase_timeout(txn, ctx),
-            Protocol::Percolator => self.on_percolator_timeout(txn, ctx),
-            Protocol::Parallel => self.on_parallel_timeout(txn, ctx),
-            Protocol::Saga | Protocol::Queued => self.on_saga_timeout(txn, ctx),
-            Protocol::Calvin => self.send_sequenced(txn, ctx),
-            Protocol::Escrow | Protocol::Counters => {}
-        }
+        let on_timeout = match self.settings.protocol {
+            Protocol::TwoPhase => Self::on_two_phase_timeout,
+            Protocol::Percolator => Self::on_percolator_timeout,
+            Protocol::Parallel => Self::on_parallel_timeout,
+            Protocol::Saga | Protocol::Queued => Self::on_saga_timeout,
+            // A shard answers nothing until the gap in its sequence is filled, so a budget might
+            // withhold the one transfer that it needs. The sequencer's window limits the load.
+            Protocol::Calvin => return self.send_sequenced(txn, ctx),
+            Protocol::Escrow | Protocol::Counters => return,
+        };
+        self.retransmitting(|node| on_timeout(node, txn, ctx));
+    }
+
+    /// Handles a timeout, whose requests are subject to the budgets of their recipients.
+    fn retransmitting(&mut self, handle: impl FnOnce(&mut Self)) {
+        self.is_retransmitting = true;
+        handle(self);
+        self.is_retransmitting = false;
     }
 }

@@ -15,8 +15,20 @@ use super::node::Ctx;
 use super::settings::BankSettings;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use shardlab_base::machine::Effect;
+use shardlab_base::machine::{Admission, Effect};
 use shardlab_base::{NodeId, Time};
+
+impl Message {
+    /// A request that brings a transfer to a node yields to the transfers that already hold locks
+    /// there, and is dropped once its sender has stopped waiting.
+    pub(super) fn admission(&self, settings: &BankSettings) -> Admission {
+        match self {
+            Self::Transfer { .. } => Admission::NEW_WORK.within(settings.attempt_timeout),
+            Self::Prepare(_) | Self::ExecuteStep(_) => Admission::NEW_WORK.within(settings.timeout),
+            _ => Admission::default(),
+        }
+    }
+}
 
 /// Translates between the addresses of groups and the replicas that lead them.
 #[derive(Clone, Debug)]
@@ -49,7 +61,7 @@ impl LeaderRouter {
     /// Emits an effect of the wrapped protocol state machine, routing any message to a leader.
     pub(super) fn forward_effect(&mut self, effect: Effect<Process>, ctx: Ctx<'_, '_>) {
         match effect {
-            Effect::Send { to, message } => self.send(to, message, ctx),
+            Effect::Send { to, message, .. } => self.send(to, message, ctx),
             Effect::SetTimer { timer, after } => ctx.set_timer(timer, after),
             Effect::CancelTimer(timer) => ctx.cancel_timer(timer),
             Effect::Persist(write) => ctx.persist(write),
@@ -63,7 +75,10 @@ impl LeaderRouter {
 
     /// Sends a message to the group with the address `to`, or to that node if it is not replicated.
     pub(super) fn send(&mut self, to: NodeId, message: Message, ctx: Ctx<'_, '_>) {
-        let Some(replicas) = self.settings.replicas(to) else { return ctx.send(to, message) };
+        let admission = message.admission(&self.settings);
+        let Some(replicas) = self.settings.replicas(to) else {
+            return ctx.send_with(to, message, admission);
+        };
         // A message to the sender's own group stays here, since the sender is that group's leader.
         if replicas.contains(&ctx.id) {
             return ctx.send(ctx.id, message);
@@ -72,13 +87,13 @@ impl LeaderRouter {
             self.routes.entry(to).or_insert(Route { presumed_leader: to, unanswered_since: None });
         if unanswered_since.is_some_and(|since| ctx.now.since(since) >= self.settings.timeout) {
             for replica in replicas {
-                ctx.send(*replica, message.clone());
+                ctx.send_with(*replica, message.clone(), admission);
             }
             return;
         }
         if message.expects_reply(self.settings.protocol) {
             unanswered_since.get_or_insert(ctx.now);
         }
-        ctx.send(*presumed_leader, message);
+        ctx.send_with(*presumed_leader, message, admission);
     }
 }

@@ -32,6 +32,8 @@ pub struct BankSettings {
     pub initial_total: i64,
     /// Timeout for requests between nodes, which is also the retransmission interval.
     pub timeout: Duration,
+    /// How long a client waits for the outcome of one attempt.
+    pub attempt_timeout: Duration,
     /// The planted bugs that the scenario enables.
     pub bugs: Rc<[Bug]>,
 }

@@ -46,6 +46,7 @@ impl KeyValueHooks<Process> for Hooks {
             region: node_location(short_name, builder).region,
             read_quorum: spec.read_quorum(),
             write_quorum: spec.write_quorum(),
+            coordinator_deadline: spec.coordinator_deadline(),
             levels: state.levels,
         };
         let config = ClientConfig::new(builder.cluster().common.timeouts, router_config);

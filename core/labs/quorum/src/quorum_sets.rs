@@ -50,9 +50,8 @@ pub struct QuorumSetsView {
     pub read: Option<QuorumSet>,
     /// The read's causal context includes the write.
     pub read_covers_write: bool,
-    /// The client of the write had its acknowledgement before the read was sent, and yet the read
-    /// returned only older values.
-    pub is_stale: bool,
+    /// Present if the checker has counted the read as stale.
+    pub stale_cause: Option<StaleCause>,
     /// Whether there are too many recent operations for a viewer to follow each of them.
     pub is_busy: bool,
     /// The results of the latest reads, oldest first. Empty unless there is steady traffic.
@@ -60,6 +59,27 @@ pub struct QuorumSetsView {
     /// The cluster's stale reads since the start of the run.
     pub stale_read_count: u64,
     pub last_stale_read_at: Option<Time>,
+}
+
+impl QuorumSetsView {
+    #[must_use]
+    pub fn is_stale(&self) -> bool {
+        self.stale_cause.is_some()
+    }
+}
+
+/// The reason why a read missed a write that had been acknowledged before the read began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum StaleCause {
+    /// No node that answered the read had the write. Larger quorums prevent this.
+    ReplicasLackedWrite,
+    /// An earlier write has a higher timestamp, because the writers' clocks disagree, and so wins
+    /// under last-write-wins. No quorum prevents this.
+    EarlierWriteWon,
+    /// The store returned the write among its siblings, and the client chose by timestamp.
+    ClientKeptOlderSibling,
+    /// The write is older than the part of the trace that the picture reads.
+    Unknown,
 }
 
 /// What became of one attempt to read.
@@ -148,6 +168,9 @@ impl<'a, 't> Selection<'a, 't> {
         let recent = newest_first
             .filter(|operation| operation.started_at + PAIR_LIFETIME > latest.started_at);
         for read in recent.filter(|operation| operation.is_read()) {
+            if read.is_stale {
+                return Self::stale(read, operations);
+            }
             let preceding_write = operations.iter().rfind(|write| {
                 !write.is_read()
                     && write.key == read.key
@@ -168,12 +191,15 @@ impl<'a, 't> Selection<'a, 't> {
                 operation.reply.is_some_and(|reply| reply.sent_at + UNUSUAL_LIFETIME > now)
             })
         };
-        let stale = recent().find_map(|read| {
-            Some(Self { write: Some(read.missed_write(operations)?), read: Some(read) })
-        });
+        let stale = recent().find(|read| read.is_stale);
         stale
+            .map(|read| Self::stale(read, operations))
             .or_else(|| recent().find(|write| write.is_sloppy()).map(Self::alone))
             .or_else(|| recent().find(|operation| operation.has_failed()).map(Self::alone))
+    }
+
+    fn stale(read: &'a Operation<'t>, operations: &'a [Operation<'t>]) -> Self {
+        Self { write: read.missed_write(operations), read: Some(read) }
     }
 
     fn alone(operation: &'a Operation<'t>) -> Self {
@@ -184,9 +210,8 @@ impl<'a, 't> Selection<'a, 't> {
         }
     }
 
-    fn is_stale(&self) -> bool {
-        let pair = self.read.zip(self.write);
-        pair.is_some_and(|(read, write)| read.missed_write(core::slice::from_ref(write)).is_some())
+    fn stale_cause(&self) -> Option<StaleCause> {
+        self.read.filter(|read| read.is_stale).map(|read| read.stale_cause(self.write))
     }
 
     fn read_covers_write(&self) -> bool {
@@ -204,7 +229,7 @@ impl<'a, 't> Selection<'a, 't> {
 fn recent_reads(operations: &[Operation<'_>]) -> Vec<ReadResult> {
     let reads: Vec<_> = operations.iter().filter(|operation| operation.is_read()).collect();
     let recent = &reads[reads.len().saturating_sub(MAX_RECENT_READS)..];
-    recent.iter().map(|read| read.read_result(operations)).collect()
+    recent.iter().map(|read| read.read_result()).collect()
 }
 
 /// The R or W that results from a default level, or else the `declared` one.
@@ -240,7 +265,7 @@ pub fn quorum_sets(session: &Session, cluster: usize, key: &str) -> Option<Quoru
         write,
         read,
         read_covers_write,
-        is_stale: selection.is_stale(),
+        stale_cause: selection.stale_cause(),
         is_busy,
         recent_reads,
         stale_read_count: client_metrics.stale_reads,
@@ -360,7 +385,7 @@ mod tests {
             quorum_sets(&session, 0, "").unwrap()
         });
         assert_eq!((before.read_quorum, before.stale_read_count), (2, 0));
-        assert!(weak.is_stale && weak.recent_reads.contains(&ReadResult::Stale));
+        assert!(weak.is_stale() && weak.recent_reads.contains(&ReadResult::Stale));
         assert!(weak.stale_read_count > 0);
         let behind = weak.nodes.iter().find(|node| node.answer.is_some()).unwrap();
         assert!(behind.write_arrived_at.is_none_or(|at| Some(at) >= behind.read_arrived_at));

@@ -35,6 +35,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
+use shardlab_base::machine::Admission;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::{
     self, Booted, ClientCommand, ClientTimer, InFlightOp, Op, OpKind, OpResponse, Outcome,
@@ -59,6 +60,8 @@ pub struct QuorumRouterConfig {
     pub read_quorum: u32,
     /// Default W, which includes hints in a sloppy store.
     pub write_quorum: u32,
+    /// The time after which a coordinator gives up on its replicas.
+    pub coordinator_deadline: Duration,
     /// The levels in force when the client was created.
     pub levels: DefaultLevels,
 }
@@ -117,7 +120,7 @@ pub struct QuorumRouter {
     write_count: u64,
 }
 
-/// The pause before trying another coordinator, after one has reported a failure.
+/// The first pause before trying another coordinator, after one has reported a failure.
 const RETRY_DELAY: Duration = Duration::millis(20);
 
 impl QuorumRouter {
@@ -455,8 +458,11 @@ impl Router for QuorumRouter {
                 Message::Put(Box::new(PutRequest { op, key, cell, dot, context, level }))
             }
         };
+        // A coordinator that is further behind than this would store the write and its hints, and
+        // still miss its quorum.
+        let admission = Admission::NEW_WORK.within(self.config.router.coordinator_deadline);
         for coordinator in coordinators {
-            ctx.send(*coordinator, message.clone());
+            ctx.send_with(*coordinator, message.clone(), admission);
         }
     }
 

@@ -101,6 +101,12 @@ impl Spec {
         Some(Duration(self.gossip_interval?.0.saturating_mul(rounds)))
     }
 
+    /// The longest time that a coordinator waits, which is two timeouts for a write.
+    #[must_use]
+    pub fn coordinator_deadline(&self) -> Duration {
+        self.quorum_timeout.scaled(/* percent */ 200)
+    }
+
     /// Infinite with sloppy quorums: a hint may have counted toward W, so dropping it could lose an
     /// acknowledged write.
     #[must_use]

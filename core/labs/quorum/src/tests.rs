@@ -71,6 +71,7 @@ impl TestCluster {
                 region: 0,
                 read_quorum: spec.read_quorum(),
                 write_quorum: spec.write_quorum(),
+                coordinator_deadline: spec.coordinator_deadline(),
             };
             let timeouts =
                 Timeouts { attempt: Duration::millis(150), deadline: Duration::seconds(1) };

@@ -177,7 +177,7 @@ pub fn group(
             .collect(),
         written_values: recent.written_values.clone(),
         has_appends: recent.has_appends,
-        requests: recent.requests(session, lab.metrics.client.last_stale_read_start),
+        requests: recent.requests(&lab.metrics.client),
         message_labels: questions.chain(labels.take(MAX_LABELLED_MESSAGES)).collect(),
         clock_drift_ppm: nodes.nodes().map(|node| (node, nodes.drift_ppm(node))).collect(),
         lost_entry: lost_entry(nodes, &recent),

@@ -331,6 +331,14 @@ impl Replica {
         request: &Rc<ClientRequest>,
         ctx: &mut ProcessContext<'_>,
     ) {
+        // A second entry would only lengthen the queue that has made the client try again.
+        let term = self.raft().term();
+        if self.proposals.iter().any(|pending| {
+            (pending.session, pending.op, pending.entry_id.term)
+                == (request.session, request.op, term)
+        }) {
+            return;
+        }
         let command = Command::new(request.session, request.op, request.ops.clone());
         let command = Rc::new(command.sent_by(request.incarnation));
         let proposed =

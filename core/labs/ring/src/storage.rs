@@ -47,10 +47,11 @@ use held_reads::HeldRead;
 use reads::{ClientRequest, ClientWrite, PendingRequest, Query};
 pub(crate) use recent_writes::RecentWrites;
 use requested_tasks::RequestedTasks;
-use retransmission::{RESENDS_PER_ACK, ResendQueues};
+use retransmission::ResendQueues;
 use shardlab_base::machine::Input;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::failure_domain::FailureDomain;
+use shardlab_runtime::client::RetransmissionPolicy;
 use shardlab_storage::{CowMap, Item, Key, Version};
 use stream::Stream;
 use unsynced::UnsyncedWrites;
@@ -195,6 +196,7 @@ pub struct Storage {
     step_awaits_disk: bool,
     cleanup: CleanupState,
     retransmit_timer: RetransmitTimer,
+    retransmission: RetransmissionPolicy,
     resend_queues: ResendQueues,
     version_clock: VersionClock,
     /// The node may have missed writes since this reading of the version clock. Versions begin
@@ -205,6 +207,8 @@ pub struct Storage {
 
 /// How often the node looks for unacknowledged writes, batches and offers.
 const RETRANSMIT_INTERVAL: Duration = Duration::millis(200);
+/// The longest that a slow peer is given to acknowledge a write before it is sent again.
+const MAX_WRITE_TIMEOUT: Duration = Duration::seconds(2);
 /// Initial batch timeout; longer because batches queue, and doubled on each retry.
 const BATCH_TIMEOUT: Duration = Duration::seconds(1);
 /// How often `Hello` is resent in the absence of heartbeats.
@@ -247,6 +251,11 @@ impl Storage {
             step_awaits_disk: false,
             cleanup: CleanupState::default(),
             retransmit_timer: RetransmitTimer::default(),
+            retransmission: RetransmissionPolicy::new(
+                ctx.id,
+                RETRANSMIT_INTERVAL,
+                MAX_WRITE_TIMEOUT,
+            ),
             resend_queues: ResendQueues::new(),
             version_clock: VersionClock::default(),
             reconcile_from: (!first_boot).then_some(0),
@@ -417,7 +426,11 @@ impl Storage {
         let is_progress = write.awaiting_acks.contains(&from);
         write.awaiting_acks.retain(|node| *node != from);
         if is_progress {
-            self.resend_queued(from, RESENDS_PER_ACK, ctx);
+            if write.sent_at == write.accepted_at {
+                self.retransmission.on_round_trip(from, ctx.now.since(write.sent_at));
+            }
+            self.retransmission.on_answer(from);
+            self.resend_queued(from, ctx);
         }
         self.reply_if_replicated(request_id, ctx);
         self.release_held_reads(ctx);

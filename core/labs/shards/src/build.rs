@@ -89,7 +89,8 @@ impl Setup for Spec {
             .map(|number| builder.register_node(&format!("n{number}"), Role::Controller))
             .collect();
         let items = builder.items(MAX_PRELOADED_KEYS);
-        let round_trip = builder.max_round_trip(&[&machines[..], &controllers[..]].concat());
+        let round_trip =
+            builder.max_round_trip_with_newcomers(&[&machines[..], &controllers[..]].concat());
         let layout = self.layout(machines, controllers, &items, failure_domains(builder));
         let layout = ClusterLayout { round_trip, ..layout };
         for node in layout.storage_nodes.iter().chain(layout.controllers.iter()) {

@@ -217,6 +217,12 @@ impl KvHandler {
             return;
         }
 
+        // A second entry would only lengthen the queue that has made the client try again.
+        let id = OperationId::of(client_request);
+        if server.proposed_tokens(group).any(|pending| OperationId::of(&pending.request) == id) {
+            return;
+        }
+
         server.handler.record_load(group, shard, key, ctx);
         let mut entry = client_request.clone();
         if server.handler.config.features.version_retention.is_some()

@@ -217,7 +217,7 @@ impl Setup for Spec {
         let config = Rc::new(ClusterConfig {
             spec: *self,
             distances,
-            round_trip: builder.max_round_trip(&nodes),
+            round_trip: builder.max_round_trip_with_newcomers(&nodes),
             layout: ClusterLayout {
                 initial_config: Rc::new(self.initial_configuration(
                     &storage_nodes,
@@ -225,7 +225,8 @@ impl Setup for Spec {
                     &geography,
                     &mut placement_error,
                 )),
-                round_trip: builder.max_round_trip(&[&storage_nodes[..], &controllers].concat()),
+                round_trip: builder
+                    .max_round_trip_with_newcomers(&[&storage_nodes[..], &controllers].concat()),
                 controllers,
                 storage_nodes,
             },

@@ -12,6 +12,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Duration, NodeId};
+use shardlab_runtime::client::RetransmissionPolicy;
 use shardlab_sharding::build::ClusterLayout;
 use shardlab_sql::Settings;
 use shardlab_sql::bugs::PlantedBugs;
@@ -91,11 +92,17 @@ impl ClusterConfig {
             .unwrap_or_else(|| Duration::seconds(1).max(self.round_trips(TIMEOUT_ROUND_TRIPS)))
     }
 
-    /// How long a sender waits for an answer before it sends a request again. Unless the network is
-    /// too slow for that, a statement gets at least four attempts.
+    /// The shortest time for which a sender waits for an answer before it sends a request again.
+    /// Unless the network is too slow for that, a statement gets at least four attempts.
     pub(crate) fn retransmit_timeout(&self) -> Duration {
         let quarter_timeout = self.statement_timeout().scaled(/* percent */ 25);
         Duration::millis(100).min(quarter_timeout).max(self.round_trips(3))
+    }
+
+    /// The longest timeout leaves a statement two attempts.
+    pub(crate) fn retransmission_policy(&self, sender: NodeId) -> RetransmissionPolicy {
+        let longest = self.statement_timeout().scaled(/* percent */ 50);
+        RetransmissionPolicy::new(sender, self.retransmit_timeout(), longest)
     }
 
     pub(crate) fn for_parts(&self) -> PartConfig {

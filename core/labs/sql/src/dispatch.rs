@@ -18,6 +18,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_base::{Duration, NodeId};
+use shardlab_runtime::lab::OfferedLoad;
 use shardlab_runtime::lab::hooks::{CommandHooks, ReferencedNodes};
 use shardlab_runtime::lab::setup::CommonConfig;
 use shardlab_runtime::lab::{AddressedCommand, ClusterView, CommandInfo};
@@ -111,9 +112,14 @@ impl CommandHooks for Spec {
                 let delay = Duration(spec.start.map_or(0, |start| start.0));
                 CommandInfo {
                     duration: spec.duration.map(|duration| duration + delay),
+                    offered_load: spec.rate_millionths.into(),
                     declared_objects: spec.workload.template_names(),
                     ..plain
                 }
+            }
+            Command::Workload(None) => CommandInfo { offered_load: OfferedLoad::NoRate, ..plain },
+            Command::ChangeWorkload(change) => {
+                CommandInfo { offered_load: change.offered_load(), ..plain }
             }
             Command::Admin(ShardAdminCommand::Drain { node, .. }) => CommandInfo {
                 is_intervention: true,

@@ -168,7 +168,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::Deploy(parts) => format!("run {}", pluralize(parts.len(), "part")),
         Message::Cancel(_) => "cancel hedged read".into(),
         Message::Ping(_)
-        | Message::Pong(_)
+        | Message::Pong { .. }
         | Message::NotLeader { .. }
         | Message::NotServed { .. } => message.kind().into(),
     }

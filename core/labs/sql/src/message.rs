@@ -13,7 +13,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
-use shardlab_base::{MessageClass, NodeId, Time};
+use shardlab_base::{Duration, MessageClass, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
 use shardlab_sharding::controller::ControllerCommand;
@@ -44,9 +44,13 @@ pub enum Message {
     Deploy(Rc<[Rc<Deployment>]>),
     /// A message between the instances of a part on two nodes.
     Part(PartId, Rc<dyn Payload>),
-    /// The answer to a `Ping`: the gateway's epoch, which grows whenever it forgets its
-    /// connections.
-    Pong(u64),
+    /// The answer to a `Ping`.
+    Pong {
+        /// Grows whenever the gateway forgets the node's connections.
+        epoch: u64,
+        /// The sequence numbers of the node's running statements, which need no retransmission.
+        running: Rc<[u64]>,
+    },
 
     /// A gateway's request to the group that it believes to hold the shard.
     Shard(GroupId, Rc<ShardCall>),
@@ -86,7 +90,7 @@ pub enum Message {
 
 tagged!(Message {
     0 Sharding(payload), 1 Statement(payload), 2 Result { connection, seq, outcome },
-    3 Ping(payload), 4 Pong(payload), 5 Shard(group, call), 6 ShardReply(payload),
+    3 Ping(payload), 4 Pong { epoch, running }, 5 Shard(group, call), 6 ShardReply(payload),
     7 NotLeader { id, leader }, 8 NotServed { id, holder }, 9 Cancel(payload),
     10 Abandoned(payload), 11 Metadata(payload), 12 MetadataReplies(payload),
     13 ReportNow(payload), 14 Work { id, rows }, 15 Deploy(payload), 16 Part(part, payload),
@@ -107,6 +111,9 @@ pub struct StatementRequest {
     pub text: Rc<str>,
     /// A user will inspect the result, so the gateway records its plan and costs.
     pub is_scripted: bool,
+    /// The statement is a part's or the cluster's own work, such as the switch of a hot key. It may be
+    /// what ends an overload, so it does not queue behind the clients.
+    pub is_background: bool,
     /// The connection pool and throttle that the gateway must apply to the statement, if any.
     pub limits: Option<Rc<Limits>>,
     /// The error with which a part has refused the statement. The gateway returns it instead of
@@ -157,6 +164,12 @@ pub struct ShardCall {
     pub request: ShardRequest,
     /// The rows and bytes of `request`, computed once.
     pub size: WireSize,
+    /// The time for which the gateway would still wait when it first sent the call. `None` if the
+    /// shard is not told (see `Limits::retry`).
+    pub time_limit: Option<Duration>,
+    /// The call belongs to a client's transaction that holds no locks yet. An overloaded node serves
+    /// such calls last, and drops those that have waited for too long.
+    pub is_new_work: bool,
 }
 
 impl ShardCall {
@@ -332,7 +345,7 @@ impl Message {
             Self::Statement(_) => "statement",
             Self::Result { .. } => "result",
             // `Deploy` is repeated even if no part is new, and shows that its sender is up.
-            Self::Ping(_) | Self::Pong(_) | Self::Deploy(_) => "keep-alive",
+            Self::Ping(_) | Self::Pong { .. } | Self::Deploy(_) => "keep-alive",
             Self::Part(_, payload) => payload.kind(),
             Self::Shard(_, call) => crate::display::request_kind(&call.request),
             Self::ShardReply(_) => "response",
@@ -371,7 +384,7 @@ impl Message {
             // because playback does not slow down to show that class in flight.
             Self::Deploy(_)
             | Self::Ping(_)
-            | Self::Pong(_)
+            | Self::Pong { .. }
             | Self::Cancel(_)
             | Self::RequestWork { .. }
             | Self::Work { .. } => MessageClass::Heartbeat,

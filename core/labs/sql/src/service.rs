@@ -29,6 +29,7 @@ use shardlab_raft::Index;
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::Service;
 use shardlab_sharding::app::{ApplyResult, ReplicaState};
+use shardlab_sharding::catch_up::CopyStep;
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sharding::service::NextBatch;
 use shardlab_sharding::store::GroupStore;
@@ -191,11 +192,39 @@ fn settle(store: &mut GroupStore<SqlService>, closed: Timestamp, below: Timestam
     LogOutput::Maintained { collected_versions: 0 }
 }
 
+/// The transactions of a shard that moves, which the target gets with the final chunk.
+#[derive(Clone, Debug)]
+pub struct Handoff {
+    state: TxnState,
+    /// The part of the state's size that no earlier chunk has carried.
+    unsent_bytes: u64,
+}
+
+/// Like `CopyStep::scan`, but divides a handoff that exceeds `max_bytes` among several chunks. As
+/// one log entry, it would hold up the target's heartbeats until its followers held an election.
+pub(crate) fn copy_step(
+    shard: &ShardStore,
+    cursor: &TransferCursor,
+    source_stopped: bool,
+    max_bytes: u64,
+) -> Option<CopyStep<SqlService>> {
+    let mut step = CopyStep::<SqlService>::scan(shard, cursor, source_stopped, max_bytes)?;
+    if let Some(handoff) = step.handoff.as_mut().map(Rc::make_mut) {
+        handoff.unsent_bytes = handoff.unsent_bytes.saturating_sub(cursor.sent_state_bytes);
+        if handoff.unsent_bytes > max_bytes {
+            step.batch.state_bytes = max_bytes;
+            step.end.sent_state_bytes += max_bytes;
+            (step.handoff, step.is_final) = (None, false);
+        }
+    }
+    Some(step)
+}
+
 impl Service for SqlService {
     type Shard = ShardStore;
     type Cursor = TransferCursor;
     type Batch = TransferBatch;
-    type Handoff = TxnState;
+    type Handoff = Handoff;
     type CopyState = ();
     type State = GroupState;
     type Command = LogCommand;
@@ -294,16 +323,16 @@ impl Service for SqlService {
         frozen
     }
 
-    fn handoff(shard: &ShardStore) -> TxnState {
-        shard.txn_state().clone()
+    fn handoff(shard: &ShardStore) -> Handoff {
+        Handoff { state: shard.txn_state().clone(), unsent_bytes: shard.txn_state().bytes() }
     }
 
-    fn apply_handoff(copy: &mut ShardStore, handoff: &TxnState) {
-        copy.set_txn_state(handoff.clone());
+    fn apply_handoff(copy: &mut ShardStore, handoff: &Handoff) {
+        copy.set_txn_state(handoff.state.clone());
     }
 
-    fn handoff_bytes(handoff: &TxnState) -> u64 {
-        handoff.bytes()
+    fn handoff_bytes(handoff: &Handoff) -> u64 {
+        handoff.unsent_bytes
     }
 
     fn describe_batch(batch: &TransferBatch) -> String {
@@ -362,6 +391,8 @@ mod tests {
                 context: Rc::default(),
                 request: ShardRequest::Prepare,
                 size: ShardRequest::Prepare.size(),
+                time_limit: None,
+                is_new_work: false,
             });
             let applied = AppliedCall { call, response, effects: Effects::default() };
             SqlService::output_trigger(&LogOutput::Shard(Rc::new(applied)))

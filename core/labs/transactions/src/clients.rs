@@ -17,6 +17,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use shardlab_base::machine::Admission;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_isolation::Assignment;
 use shardlab_runtime::client::OpKind;
@@ -292,7 +293,11 @@ impl WorkloadClients {
         let Client { attempt, step, epoch, .. } = *client;
         ctx.set_timer(Timer::Timeout(client_id), TIMEOUT);
         if let Some(to) = self.config.replicas.get(self.target) {
-            ctx.send(*to, WorkloadRequest { client: client_id, attempt, step, op, epoch }.into());
+            // An overloaded database finishes the open transactions first, since they hold locks.
+            let admission =
+                if step == 0 { Admission::NEW_WORK.within(TIMEOUT) } else { Admission::default() };
+            let request = WorkloadRequest { client: client_id, attempt, step, op, epoch };
+            ctx.send_with(*to, request.into(), admission);
         }
     }
 

@@ -183,7 +183,7 @@ impl Machine for Process {
             Config::Clients(config) => Self::Clients(Box::new(WorkloadClients::boot(config, ctx))),
             Config::Replica(config) => Self::Replica(Box::new(Replica::boot(config, durable, ctx))),
             Config::SessionClients(replicas) => {
-                Self::SessionClients(Box::new(SessionClients::new(replicas.clone())))
+                Self::SessionClients(Box::new(SessionClients::new(ctx.id, replicas.clone())))
             }
         }
     }
@@ -243,10 +243,12 @@ impl Machine for Process {
                 Input::Request { request: Request::Execute(command), .. } => {
                     clients.on_command(&command, ctx);
                 }
-                Input::Message { message: Message::StepAck { session, seq }, .. } => {
+                Input::Message { from, message: Message::StepAck { session, seq } } => {
+                    clients.on_answer(from);
                     clients.on_ack(&session, seq, ctx);
                 }
-                Input::Message { message: Message::Redirect(leader), .. } => {
+                Input::Message { from, message: Message::Redirect(leader) } => {
+                    clients.on_answer(from);
                     clients.on_redirect(leader, ctx);
                 }
                 Input::Timer(_) => clients.retransmit(ctx),

@@ -27,7 +27,7 @@ use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::machine::Embeds;
-use shardlab_base::machine::{Context, Effect, Input};
+use shardlab_base::machine::{Admission, Context, Effect, Input};
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft as raft;
 use shardlab_raft::primary_backup::{PrimaryBackup, PrimaryEffect, RaftProcess, capture_effects};
@@ -326,14 +326,14 @@ impl Primary {
         }
         let LatestStep { sender, seq, .. } = self.latest_steps.get(&outcome.session)?;
         let message = Message::StepAck { session: outcome.session.clone(), seq: *seq };
-        Some(Effect::Send { to: *sender, message })
+        Some(Effect::Send { to: *sender, message, admission: Admission::default() })
     }
 }
 
 /// Forwards messages and trace events, the only effects left once writes are handled.
 pub(super) fn emit(effect: Effect<Process>, ctx: Ctx<'_, '_>) {
     match effect {
-        Effect::Send { to, message } => ctx.send(to, message),
+        Effect::Send { to, message, .. } => ctx.send(to, message),
         Effect::Trace(event) => ctx.trace(event),
         _ => {}
     }

@@ -19,6 +19,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use shardlab_base::{Duration, NodeId};
+use shardlab_runtime::client::RetransmissionPolicy;
 
 const RETRANSMIT_TIMEOUT: Duration = Duration::millis(250);
 /// Retry delay while no leader is known.
@@ -42,11 +43,20 @@ pub struct SessionClients {
     /// A leader hint has named `target` since the last retransmission.
     target_confirmed: bool,
     sessions: BTreeMap<Arc<str>, SessionClient>,
+    /// A step may wait for a lock, so its round trip is no guide to the timeout, which stays fixed.
+    retransmission: RetransmissionPolicy,
 }
 
 impl SessionClients {
-    pub(super) fn new(replicas: Rc<[NodeId]>) -> Self {
-        Self { replicas, target: 0, target_confirmed: false, sessions: BTreeMap::new() }
+    pub(super) fn new(id: NodeId, replicas: Rc<[NodeId]>) -> Self {
+        let retransmission = RetransmissionPolicy::new(id, RETRANSMIT_TIMEOUT, RETRANSMIT_TIMEOUT);
+        Self {
+            replicas,
+            target: 0,
+            target_confirmed: false,
+            sessions: BTreeMap::new(),
+            retransmission,
+        }
     }
 
     /// The number of steps that are queued or awaiting acknowledgment, over all sessions.
@@ -87,9 +97,19 @@ impl SessionClients {
             if !core::mem::take(&mut self.target_confirmed) {
                 self.target = (self.target + 1) % self.replicas.len().max(1);
             }
-            self.sessions.keys().for_each(|session| self.send(session, ctx));
+            for (session, _) in self.sessions.iter().filter(|(_, client)| !client.queue.is_empty())
+            {
+                if self.retransmission.try_retransmit(self.replicas[self.target], ctx.now) {
+                    self.send(session, ctx);
+                }
+            }
             ctx.set_timer(Timer::ResendSteps, RETRANSMIT_TIMEOUT);
         }
+    }
+
+    /// Notes a message from a replica, which is always an answer to a step.
+    pub(super) fn on_answer(&mut self, from: NodeId) {
+        self.retransmission.on_answer(from);
     }
 
     /// Handles a leader hint. A leader names itself while a step waits for a lock or for

@@ -421,7 +421,7 @@ fn effect_sink<A: App>(
     // Whether a write or fence came earlier, so that messages and events must wait for the disk.
     let mut after_write = false;
     move |effect| match effect {
-        Effect::Send { to, message } => {
+        Effect::Send { to, message, .. } => {
             outbox.send(to, group, GroupMessage::Raft(message), after_write);
         }
         Effect::Persist(write) => {

@@ -229,7 +229,7 @@ impl TestNetwork {
         let mut effects = effects.into_iter();
         while let Some(effect) = effects.next() {
             match effect {
-                Effect::Send { to, message } => {
+                Effect::Send { to, message, .. } => {
                     if !self.blocked_links.contains(&(node, to.0)) {
                         self.in_flight.push_back((node, to.0, message));
                     }

@@ -10,6 +10,11 @@
 //! Only a timeout or a backoff checks the deadline, so an operation that proceeds at once to
 //! another node or to its next phase can outlast it.
 //!
+//! The configured timeout is the shortest that the client uses. Its [`RetransmissionPolicy`] allows
+//! a slow node more time, and withholds a retry that the node's budget does not cover. Every request
+//! also carries a deadline, so that a node drops it instead of serving it after the client has
+//! tried again.
+//!
 //! The `Router` supplies the protocol-specific part: where to send an operation and how to
 //! interpret the response. It also limits the operations in flight, and further ones wait in a
 //! queue. A batch counts as one operation and is identified by the ID of its first member.
@@ -22,12 +27,14 @@ use super::router::{
     RouterContext,
 };
 use super::workload::{ClientSlot, Workload, WritePattern};
-use super::{ClientEvent, Invocation, NodeEvent, Op, OpKind, OpOrigin, Outcome, Reply};
+use super::{
+    ClientEvent, Invocation, NodeEvent, Op, OpKind, OpOrigin, Outcome, Reply, RetransmissionPolicy,
+};
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
-use shardlab_base::machine::{Input, RequestId};
+use shardlab_base::machine::{Admission, Effect, Input, RequestId};
 use shardlab_base::{Duration, NodeId, Time};
 
 /// An operation or batch that has started and not completed.
@@ -37,6 +44,9 @@ pub struct InFlightOp<R: Router> {
     /// The router's own state for this operation, such as the node that it tried last.
     pub route_state: R::RouteState,
     started_at: Time,
+    /// When the latest attempt or phase was sent.
+    sent_at: Time,
+    retries: u32,
     /// The external request to reply to; `None` for an operation that the workload generated.
     request_id: Option<RequestId>,
     /// The write of a read-modify-write, issued when the read completes.
@@ -80,11 +90,21 @@ impl<R: Router> QueuedOp<R> {
     }
 }
 
+/// The reason why an operation is sent.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Transmission {
+    /// The operation begins, enters its next phase or follows a redirect.
+    First,
+    /// The previous attempt has failed or timed out.
+    Retry,
+}
+
 /// One simulated client of a key-value store, which speaks the protocol of `R`.
 #[derive(Clone, Debug)]
 pub struct Client<R: Router> {
     config: Rc<Config<R::Config>>,
     router: R,
+    retransmission: RetransmissionPolicy,
     /// By operation ID.
     in_flight: BTreeMap<u32, InFlightOp<R>>,
     queue: VecDeque<QueuedOp<R>>,
@@ -102,6 +122,12 @@ impl<R: Router> Client<R> {
         Self {
             config: config.clone(),
             router,
+            // Even the longest timeout leaves room for a second attempt.
+            retransmission: RetransmissionPolicy::new(
+                ctx.id,
+                config.timeout,
+                config.deadline.scaled(/* percent */ 50),
+            ),
             in_flight: BTreeMap::new(),
             queue: VecDeque::new(),
             workload: None,
@@ -146,7 +172,7 @@ impl<R: Router> Client<R> {
                 // A router with a resend timer has at most one operation in flight.
                 let first = self.in_flight.keys().next().copied();
                 if let Some(op_id) = first {
-                    self.send(op_id, ctx);
+                    self.send(op_id, Transmission::First, ctx);
                 }
             }
             Input::Timer(timer) => match R::client_timer(timer) {
@@ -302,19 +328,56 @@ impl<R: Router> Client<R> {
         let route_state = self.router.begin(op_id, &ops, mode, ctx);
         self.in_flight.insert(
             op_id,
-            InFlightOp { ops, route_state, started_at: ctx.now, request_id, follow_up },
+            InFlightOp {
+                ops,
+                route_state,
+                started_at: ctx.now,
+                sent_at: ctx.now,
+                retries: 0,
+                request_id,
+                follow_up,
+            },
         );
-        self.send(op_id, ctx);
+        self.send(op_id, Transmission::First, ctx);
     }
 
-    fn send(&mut self, op_id: u32, ctx: &mut RouterContext<'_, R>) {
+    /// Has the router send the operation, and sets the timeout that its recipients need.
+    fn send(&mut self, op_id: u32, transmission: Transmission, ctx: &mut RouterContext<'_, R>) {
         let Some(operation) = self.in_flight.get_mut(&op_id) else { return };
-        // The router may know before the deadline that the operation is bound to fail.
-        if self.router.should_abandon(operation, ctx.now) {
-            return self.give_up(op_id, ctx);
+        let (now, is_retry) = (ctx.now, transmission == Transmission::Retry);
+        operation.sent_at = now;
+        operation.retries += u32::from(is_retry);
+        let time_left = (operation.started_at + self.config.deadline).since(now);
+        let default_admission = Admission::NEW_WORK.within(self.config.timeout);
+        let mut timeout = self.config.timeout;
+        let apply_policy = |effect| match effect {
+            Effect::Send { to, .. } if is_retry && !self.retransmission.try_retransmit(to, now) => {
+                None
+            }
+            Effect::Send { to, message, admission } => {
+                timeout = timeout.max(self.retransmission.timeout(to).min(time_left));
+                let admission =
+                    if admission.has_deadline() { admission } else { default_admission };
+                Some(Effect::Send { to, message, admission })
+            }
+            other => Some(other),
+        };
+        let is_abandoned = ctx.run_filtered(apply_policy, |ctx| {
+            if is_retry {
+                self.router.before_retry(operation, ctx);
+            }
+            // The router may know before the deadline that the operation is bound to fail.
+            let is_abandoned = self.router.should_abandon(operation, now);
+            if !is_abandoned {
+                self.router.send(op_id, operation, ctx);
+            }
+            is_abandoned
+        });
+        if is_abandoned {
+            self.give_up(op_id, ctx);
+        } else {
+            ctx.set_timer(ClientTimer::Timeout(op_id).into(), timeout);
         }
-        ctx.set_timer(ClientTimer::Timeout(op_id).into(), self.config.timeout);
-        self.router.send(op_id, operation, ctx);
     }
 
     fn handle_message(
@@ -323,23 +386,33 @@ impl<R: Router> Client<R> {
         message: MessageOf<R>,
         ctx: &mut RouterContext<'_, R>,
     ) {
+        self.retransmission.on_answer(from);
         let Some(OpResponse { op_id, action }) =
             self.router.handle_message(from, message, &mut self.in_flight, ctx)
         else {
             return;
         };
         match action {
-            ResponseAction::Complete(outcomes) => self.complete(op_id, Some(&outcomes), ctx),
+            ResponseAction::Complete(outcomes) => {
+                if let Some(InFlightOp { sent_at, retries: 0, .. }) = self.in_flight.get(&op_id) {
+                    self.retransmission.on_round_trip(from, ctx.now.since(*sent_at));
+                }
+                self.complete(op_id, Some(&outcomes), ctx);
+            }
             ResponseAction::Redirect(delay) => {
                 ctx.trace(NodeEvent::Client(ClientEvent::Redirected { op: op_id }));
                 match delay {
-                    None => self.send(op_id, ctx),
+                    None => self.send(op_id, Transmission::First, ctx),
                     Some(delay) => self.back_off(op_id, delay, ctx),
                 }
             }
             // The operation has several phases; send the next one.
-            ResponseAction::Continue => self.send(op_id, ctx),
-            ResponseAction::RetryAfter(delay) => self.back_off(op_id, delay, ctx),
+            ResponseAction::Continue => self.send(op_id, Transmission::First, ctx),
+            ResponseAction::RetryAfter(delay) => {
+                let retries = self.in_flight.get(&op_id).map_or(0, |operation| operation.retries);
+                let pause = self.retransmission.pause_after_refusal(delay, retries);
+                self.back_off(op_id, pause, ctx);
+            }
         }
     }
 
@@ -371,10 +444,7 @@ impl<R: Router> Client<R> {
             return;
         }
         ctx.trace(NodeEvent::Client(ClientEvent::Retried { op: op_id }));
-        if let Some(operation) = self.in_flight.get_mut(&op_id) {
-            self.router.before_retry(operation, ctx);
-        }
-        self.send(op_id, ctx);
+        self.send(op_id, Transmission::Retry, ctx);
     }
 
     fn give_up(&mut self, op_id: u32, ctx: &mut RouterContext<'_, R>) {

@@ -35,7 +35,7 @@ use crate::metric::bloom::BloomFilter;
 use crate::metric::ledger::LatestAck;
 use crate::metric::write_history::WriteHistory;
 use crate::metric::{Backlog, CommonMetrics, Histogram, ReplicaLedger};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::ops::RangeInclusive;
@@ -51,6 +51,9 @@ pub const MIN_THROUGHPUT_ANSWERS: u64 = 30;
 
 /// The quantile of the largest sample, in thousandths, as `Histogram::quantile` takes it.
 const MAXIMUM: u64 = 1_000;
+
+/// The number of stale reads that are remembered individually. A picture shows far fewer.
+const MAX_RECENT_STALE_READS: usize = 256;
 
 /// Identifies an operation within a cluster. The operations of one client sort together.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,6 +146,8 @@ pub struct ClientMetrics {
     /// Reads that missed a write acknowledged before they began.
     pub stale_reads: u64,
     pub(crate) stale_bursts: Vec<StaleBurst>,
+    /// The latest of the `stale_reads`, oldest first.
+    recent_stale_reads: Rc<VecDeque<OpId>>,
     /// Reads that are stale unless a match in one of the Bloom filters is genuine.
     pub(crate) unchecked_reads: u64,
     /// Stored values that have undone an acknowledged write unless such a match is genuine.
@@ -425,6 +430,11 @@ impl ClientMetrics {
         if is_stale {
             self.stale_reads += 1;
             stale_bursts::record(&mut self.stale_bursts, now, meta.seq);
+            let recent = Rc::make_mut(&mut self.recent_stale_reads);
+            if recent.len() == MAX_RECENT_STALE_READS {
+                recent.pop_front();
+            }
+            recent.push_back(id);
             self.last_stale_read_start = self.last_stale_read_start.max(Some(pending.started_at));
             self.checked_reads_at_last_stale_read = Some(self.staleness_checked_reads);
             self.first_stale_read_seq.get_or_insert(meta.seq);
@@ -446,6 +456,13 @@ impl ClientMetrics {
         bucket.wrong_results += u32::from(is_stale);
         bucket.latency_sum += latency.0;
         bucket.latency_max = bucket.latency_max.max(latency.0);
+    }
+
+    /// Whether the recent operation `op` of `client` was counted as a stale read. Pictures ask here
+    /// instead of judging a read themselves, so that they cannot contradict the verdict.
+    #[must_use]
+    pub fn was_stale(&self, client: NodeId, op: u32) -> bool {
+        self.recent_stale_reads.contains(&OpId { client, op })
     }
 
     /// If a `get` that returned `found` missed a write, returns when that write was acknowledged.

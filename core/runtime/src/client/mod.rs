@@ -31,6 +31,7 @@ pub mod pacer;
 pub mod pattern;
 pub mod pending_deletes;
 pub mod recovery;
+mod retransmission;
 pub mod router;
 pub mod scan;
 mod value_cache;
@@ -40,6 +41,7 @@ pub use backoff::Backoff;
 pub use incarnation::Incarnation;
 pub use machine::{Client, InFlightOp};
 pub use op::{MAX_APPEND_BYTES, Op};
+pub use retransmission::RetransmissionPolicy;
 pub use router::{
     Booted, ClientCommand, ClientTimer, Config, OpResponse, ResponseAction, Router, Timeouts,
 };

@@ -50,7 +50,8 @@ pub enum ResponseAction<A> {
     Complete(A),
     /// Resends to another node, optionally after a delay.
     Redirect(Option<Duration>),
-    /// Resends after this delay, because the node cannot serve the operation yet.
+    /// Resends after a pause, because the node cannot serve the operation yet. The pause starts at
+    /// about this length, and grows with each retry.
     RetryAfter(Duration),
     /// Sends the next phase of the operation.
     Continue,

@@ -238,7 +238,7 @@ where
     M: Machine<Message = Message, Timer = Timer, Reply = Reply, TraceEvent = NodeEvent<()>>,
 {
     match effect {
-        Effect::Send { to, message } => format!("{message:?} to {}", to.0),
+        Effect::Send { to, message, .. } => format!("{message:?} to {}", to.0),
         Effect::SetTimer { timer, after } => format!("{timer:?} in {}ms", after.0 / 1_000),
         Effect::CancelTimer(timer) => format!("cancel {timer:?}"),
         Effect::Reply { id, reply: Reply::Completed(outcome) } => {
@@ -263,9 +263,9 @@ where
 #[test]
 fn retries_until_deadline() {
     let mut harness = Harness::<false>::new();
-    assert_eq!(harness.request(7, "x"), "invoked 1 x, Timeout(1) in 100ms, Request(1) to 0");
+    assert_eq!(harness.request(7, "x"), "invoked 1 x, Request(1) to 0, Timeout(1) in 100ms");
     let retry = harness.fire_timer_at(100, Timer::Timeout(1));
-    assert_eq!(retry, "retried 1, Timeout(1) in 100ms, Request(1) to 11");
+    assert_eq!(retry, "retried 1, Request(1) to 11, Timeout(1) in 100ms");
     // Another 100 ms attempt would end after the 250 ms deadline.
     let gave_up = harness.fire_timer_at(200, Timer::Timeout(1));
     assert_eq!(gave_up, "cancel Timeout(1), reply 7 Unknown, completed 1 Unknown");
@@ -281,14 +281,14 @@ fn rejects_operations_beyond_in_flight_limit() {
     harness.request(1, "x");
     assert_eq!(
         harness.request(2, "y,z"),
-        "invoked 2 y, invoked 3 z, Timeout(2) in 100ms, Request(2) to 0"
+        "invoked 2 y, invoked 3 z, Request(2) to 0, Timeout(2) in 100ms"
     );
     assert_eq!(harness.request(3, "v,w"), "reply 3 Refused, rejected get v, rejected get w");
     let completed = "cancel Timeout(2), reply 2 Absent, completed 2 Absent, completed 3 Absent";
     assert_eq!(harness.deliver(Message::Absent(2)), completed);
-    assert_eq!(harness.request(4, "w"), "invoked 4 w, Timeout(4) in 100ms, Request(4) to 0");
-    // Without a resend timer, backoff is a shortened timeout.
-    assert_eq!(harness.deliver(Message::Failed(1)), "Timeout(1) in 20ms");
+    assert_eq!(harness.request(4, "w"), "invoked 4 w, Request(4) to 0, Timeout(4) in 100ms");
+    // Without a resend timer, backoff is a shortened timeout, of 10 to 20 ms with jitter.
+    assert_eq!(harness.deliver(Message::Failed(1)), "Timeout(1) in 11ms");
     assert_eq!(
         harness.deliver(Message::Redirect { op: 1, immediate: false }),
         "redirected 1, Timeout(1) in 20ms"
@@ -306,14 +306,14 @@ fn serial_client_queues_requests_and_does_not_count_redirects_as_retries() {
         (rejected, 2)
     );
     let redirected = harness.deliver(Message::Redirect { op: 1, immediate: true });
-    assert_eq!(redirected, "redirected 1, Timeout(1) in 100ms, Request(1) to 1");
+    assert_eq!(redirected, "redirected 1, Request(1) to 1, Timeout(1) in 100ms");
     assert_eq!(
         harness.deliver(Message::Redirect { op: 1, immediate: false }),
         "redirected 1, Resend in 20ms"
     );
-    assert_eq!(harness.fire_timer_at(20, Timer::Resend), "Timeout(1) in 100ms, Request(1) to 2");
+    assert_eq!(harness.fire_timer_at(20, Timer::Resend), "Request(1) to 2, Timeout(1) in 100ms");
     let next = "cancel Timeout(1), cancel Resend, reply 1 Absent, completed 1 Absent, \
-                invoked 2 y, Timeout(2) in 100ms, Request(2) to 0";
+                invoked 2 y, Request(2) to 0, Timeout(2) in 100ms";
     assert_eq!(harness.deliver(Message::Absent(1)), next);
     // The client gives up if no further attempt fits before the deadline.
     harness.now = Time::ZERO + Duration::millis(200);

@@ -125,6 +125,9 @@ pub struct CommandInfo<'c> {
     pub replaces_membership: bool,
     /// How long the command keeps running, if it says so. Postpones the default end of the run.
     pub duration: Option<Duration>,
+    /// The load that the command's workload offers from then on. `change-workload` must accept a
+    /// rate if this can be one, because a nemesis sends it that command for a burst.
+    pub offered_load: OfferedLoad,
     /// The client session that runs the command, such as `t1` in `t1: commit`. Unless the scenario
     /// gives a time, such a command runs one second after the previous one of any session.
     pub session: Option<&'c str>,
@@ -138,6 +141,23 @@ pub struct CommandInfo<'c> {
     pub declared_objects: Vec<&'c str>,
     /// The node names among the command's arguments, which the parser checks.
     pub referenced_nodes: ReferencedNodes<'c>,
+}
+
+/// The effect of a command on the rate at which a lab's own workload sends requests.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum OfferedLoad {
+    #[default]
+    Unchanged,
+    /// Requests per second, in millionths.
+    Rate(u64),
+    /// The workload stops, or runs in a closed loop.
+    NoRate,
+}
+
+impl From<Option<u64>> for OfferedLoad {
+    fn from(rate_millionths: Option<u64>) -> Self {
+        rate_millionths.map_or(Self::NoRate, Self::Rate)
+    }
 }
 
 /// One of a lab's own commands, with the nodes that it addresses.

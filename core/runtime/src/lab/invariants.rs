@@ -7,6 +7,7 @@
 use super::{ClusterView, Invariant, Lab, Monitor, Observed};
 use crate::client;
 use crate::metric::CommonMetrics;
+use crate::session::time_series::ClusterLatency;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, NodeTable, Role, Time};
@@ -130,6 +131,8 @@ impl<MonitorState, Metrics> Copy for CheckInput<'_, MonitorState, Metrics> {}
 pub struct ErasedCheckInput<'p> {
     pub monitor: &'p super::ClusterMonitor,
     pub metrics: &'p super::metrics::ClusterMetrics,
+    /// The outcomes of the cluster's requests over time; `None` before the first.
+    pub latency: Option<&'p ClusterLatency>,
     pub world: &'p World<super::Process>,
     pub nodes: &'p NodeTable,
     pub cluster_index: usize,

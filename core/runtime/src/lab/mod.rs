@@ -59,7 +59,7 @@ pub use erased::*;
 pub use explanation::{ExplanationStep, TraceView};
 pub use hooks::{
     AddressedCommand, ClusterSyntax, ClusterUsage, CommandHooks, CommandInfo, CommandKind,
-    InspectionHooks, MetricHooks, MetricInput, ParsedCluster, ReferencedNodes,
+    InspectionHooks, MetricHooks, MetricInput, OfferedLoad, ParsedCluster, ReferencedNodes,
 };
 pub use invariants::{
     CheckInput, Coverage, ErasedCheckInput, EventMeta, InvariantKind, MonitorResult, NoInvariant,

@@ -21,6 +21,7 @@ use crate::client;
 use crate::scenario::{Scenario, aliases};
 use crate::session::key_source::Files;
 use crate::session::precomputed::Precomputed;
+use crate::session::recovery::{SERVICE_RESTORED, ServiceRestored};
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
 use alloc::format;
@@ -253,8 +254,11 @@ impl Registry {
     /// Looks an invariant up by keyword, first among the client invariants that no lab owns.
     #[must_use]
     pub fn invariant(self, keyword: &str) -> Option<InvariantRef> {
+        if keyword == SERVICE_RESTORED.keyword {
+            return Some(InvariantRef::shared(ServiceRestored));
+        }
         let client_invariant =
-            client::invariants::ClientInvariant::from_keyword(keyword).map(InvariantRef::client);
+            client::invariants::ClientInvariant::from_keyword(keyword).map(InvariantRef::shared);
         client_invariant.or_else(|| self.loaded().find_map(|lab| (lab.find_invariant)(keyword)))
     }
 

@@ -205,6 +205,8 @@ pub trait BuildContext {
     /// The longest round-trip time between two of `nodes`, which must be registered. Uses the
     /// median latencies that untimed statements set, and ignores faults.
     fn max_round_trip(&self, nodes: &[NodeId]) -> Duration;
+    /// Also counts the machines that have a rack or region, and may join later.
+    fn max_round_trip_with_newcomers(&self, nodes: &[NodeId]) -> Duration;
     fn short_name(&self, node: NodeId) -> String;
     fn full_name(&self, short_name: &str) -> String;
     /// A node's initial placement weight, in hundredths.

@@ -161,6 +161,8 @@ impl Scenario {
         let Some(lab_spec) = self.cluster(cluster).map(|spec| &spec.lab_spec) else { return false };
         contains_keyword(lab_spec.lab().invariants, keyword)
             || (lab_spec.lab().reports_history && keyword == crate::session::history::LINEARIZABLE)
+            || (lab_spec.lab().simulates_nodes()
+                && keyword == crate::session::recovery::SERVICE_RESTORED.keyword)
             || (lab_spec.lab().has_clients()
                 && contains_keyword(client::keywords::INVARIANTS, keyword))
     }

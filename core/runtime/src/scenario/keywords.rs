@@ -177,6 +177,8 @@ pub const NEMESIS_FAULTS: &[KeywordDoc] = &[
     KeywordDoc::new("transfer", "transfer leadership to a random node"),
     KeywordDoc::new("members", "change the membership of a consensus group"),
     KeywordDoc::new("snapshot", "make a node compact its log into a snapshot"),
+    KeywordDoc::new("burst", "offer ten times the load temporarily"),
+    KeywordDoc::new("slow-node", "slow a node's processing and disk I/O temporarily"),
 ];
 
 pub const TRAFFIC_OPTIONS: &[KeywordDoc] = &[
@@ -350,7 +352,11 @@ pub(crate) fn metric_definitions(labs: Registry) -> impl Iterator<Item = &'stati
 
 /// Every invariant, in the order of the reference.
 pub fn invariants(labs: Registry) -> impl Iterator<Item = InvariantDoc> + Clone {
-    client::keywords::INVARIANTS.iter().copied().chain(labs.keywords(|lab| lab.invariants))
+    client::keywords::INVARIANTS
+        .iter()
+        .copied()
+        .chain([crate::session::recovery::SERVICE_RESTORED])
+        .chain(labs.keywords(|lab| lab.invariants))
 }
 
 /// Looks an invariant up by its canonical keyword.

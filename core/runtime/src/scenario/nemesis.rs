@@ -14,14 +14,15 @@
 //!
 //! This file parses and expands the statement. `targets` finds out what the clusters tolerate,
 //! `generator` draws the faults, `schedule` tracks which are safe, and `commands` writes them out.
-//! `link_history` and `disk_history` restore the settings afterwards. `warnings` reports faults
-//! that can have no effect.
+//! `link_history`, `node_history` and `load_history` restore the settings afterwards. `warnings`
+//! reports faults that can have no effect.
 
 mod commands;
-mod disk_history;
 mod fault_kind;
 mod generator;
 mod link_history;
+mod load_history;
+mod node_history;
 mod schedule;
 mod targets;
 mod warnings;
@@ -36,7 +37,7 @@ use super::check::LEADER;
 use super::diagnostics::{SourceLocation, report};
 use super::end::parse_end_time;
 use super::keywords::NEMESIS_FAULTS;
-use super::parse::{MAX_SOURCE_BYTES, MAX_STATEMENTS, parse};
+use super::parse::{DeclaredCluster, MAX_SOURCE_BYTES, MAX_STATEMENTS, parse, parse_subject};
 use super::parse_command;
 use super::rewrite::source_statements;
 use crate::lab::Registry;
@@ -213,18 +214,28 @@ fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<DurationRang
 }
 
 /// Parses the text of a generated command, which has no timing clause.
-fn parse_generated(labs: Registry, text: &str) -> Option<Command> {
+fn parse_generated(scenario: &Scenario, text: &str) -> Option<Command> {
     let line = tokenize(text).into_iter().next()?;
     let mut diagnostics = Vec::new();
     let mut reader = Reader::new(&line, &mut diagnostics);
-    let (subject, has_timing_clause) = (None, true);
-    parse_command::parse(labs, &[], &mut reader, subject, has_timing_clause).ok()
+    let labs = scenario.labs;
+    let declared = Vec::from_iter(scenario.clusters.iter().filter_map(|cluster| {
+        Some(DeclaredCluster { name: &cluster.name, lab: labs.declared_by(cluster.keyword())? })
+    }));
+    let (subject, has_timing_clause) = (parse_subject(&mut reader), true);
+    parse_command::parse(labs, &declared, &mut reader, subject.as_deref(), has_timing_clause).ok()
 }
 
 /// The scenario's `nemesis` statements, in source order.
 fn nemesis_statements(scenario: &Scenario) -> Vec<&Statement> {
     let statements = scenario.statements.iter();
     statements.filter(|statement| matches!(statement.command, Command::Nemesis(_))).collect()
+}
+
+/// The statements that no nemesis has generated. A generated one shares the line of its nemesis.
+fn written_statements(scenario: &Scenario) -> impl Iterator<Item = &Statement> {
+    let lines = Vec::from_iter(nemesis_statements(scenario).iter().map(|nemesis| nemesis.line));
+    scenario.statements.iter().filter(move |statement| !lines.contains(&statement.line))
 }
 
 /// Appends the statements that each nemesis generates, and leaves the rest in `later_faults`.
@@ -236,7 +247,7 @@ pub(super) fn expand(scenario: &mut Scenario) {
     for generated in plan.take_commands(until, MAX_PARSER_STEPS) {
         // The generated statements take the nemesis's source location, for diagnostics.
         let Statement { span, line, .. } = *nemeses[generated.nemesis];
-        if let Some(command) = parse_generated(scenario.labs, &generated.text) {
+        if let Some(command) = parse_generated(scenario, &generated.text) {
             expanded.push(Statement {
                 span,
                 line,

@@ -134,6 +134,9 @@ impl Run {
     pub(super) fn begin_action(&mut self, command: &Command) {
         let (now, is_request) = (self.now(), is_request(command));
         self.advance_activity(now);
+        if !is_request {
+            self.time_series.record_disturbance(now);
+        }
         let latest = self.actions.actions.last();
         // A change that follows a request of the same instant needs a window of its own.
         let joins_latest =

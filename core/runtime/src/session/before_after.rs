@@ -24,7 +24,7 @@ pub(super) struct Outcomes {
 }
 
 impl Outcomes {
-    fn add(&mut self, other: &Self) {
+    pub(super) fn add(&mut self, other: &Self) {
         self.latencies.merge(&other.latencies);
         self.failed += other.failed;
     }

@@ -196,6 +196,11 @@ impl BuildContext for ClusterBuilder<'_> {
         super::round_trip::max_round_trip(&self.script.scenario, &self.run.nodes, nodes)
     }
 
+    fn max_round_trip_with_newcomers(&self, nodes: &[NodeId]) -> Duration {
+        let scenario = &self.script.scenario;
+        super::round_trip::max_round_trip_with_newcomers(scenario, &self.run.nodes, nodes)
+    }
+
     fn short_name(&self, node: NodeId) -> String {
         self.run.nodes.get(node).map_or_else(String::new, |entry| String::from(&*entry.short_name))
     }

@@ -105,6 +105,7 @@ fn describe_event(event: &Event<Process>, nodes: &NodeTable) -> EventText {
                 LossReason::ReceiverDown => "receiver is down",
                 LossReason::Dropped => "dropped by the scenario",
                 LossReason::BufferFull => "the paused receiver's buffer is full",
+                LossReason::Expired => "its deadline passed in the receiver's queue",
             };
             network("lost", format!("⇥ message lost: {reason}"))
         }

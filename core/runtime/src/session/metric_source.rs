@@ -20,6 +20,7 @@ mod unmeasured;
 mod vacuous;
 
 use super::name::{ScopedName, resolve_prefix};
+use super::time_series::ClusterLatency;
 use super::view_model::Role;
 use crate::client;
 use crate::lab::LabInfo;
@@ -48,6 +49,8 @@ pub struct MetricSource<'r> {
     pub metrics: &'r RunMetrics,
     /// Invariant monitors, indexed by cluster.
     pub monitors: &'r [Option<ClusterMonitor>],
+    /// Indexed by cluster, and may end before a cluster that has had no requests.
+    pub latencies: &'r [ClusterLatency],
     pub nodes: &'r NodeTable,
     pub world: &'r World<Process>,
     pub scenario: &'r Scenario,

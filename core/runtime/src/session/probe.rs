@@ -58,6 +58,7 @@ impl Run {
             let source = MetricSource {
                 metrics: &self.metrics,
                 monitors: &self.monitors,
+                latencies: &self.time_series.clusters,
                 nodes: &self.nodes,
                 world: &self.world,
                 scenario: &script.scenario,

@@ -3,10 +3,11 @@
 
 use super::script::initial_commands;
 use crate::scenario::{Command, Scenario};
+use alloc::format;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, NodeId, NodeTable};
+use shardlab_base::{Duration, NodeId, NodeTable, Role};
 use shardlab_sim::LinkProfile;
 
 /// The longest median round trip between any two of `nodes`; zero if there are fewer than two.
@@ -20,6 +21,26 @@ pub(super) fn max_round_trip(scenario: &Scenario, table: &NodeTable, nodes: &[No
         }
     }
     Duration(longest_micros)
+}
+
+/// Like `max_round_trip`, but includes the machines that the scenario places in a rack or region
+/// before they exist. Timeouts are fixed at the start, and must still suffice when those join.
+pub(super) fn max_round_trip_with_newcomers(
+    scenario: &Scenario,
+    table: &NodeTable,
+    nodes: &[NodeId],
+) -> Duration {
+    let (mut table, mut nodes) = (table.clone(), nodes.to_vec());
+    let cluster = nodes.first().and_then(|node| table.get(*node)).map_or(0, |entry| entry.cluster);
+    let prefix = format!("{}.", table.cluster_name(cluster));
+    for name in scenario.locations.iter().flat_map(|location| &location.nodes) {
+        let name = name.trim_prefix(&prefix);
+        let is_machine = name.strip_prefix('n').is_some_and(|number| number.parse::<u32>().is_ok());
+        if is_machine && table.find(cluster, name).is_none() {
+            nodes.push(table.add(cluster, name, Role::Storage));
+        }
+    }
+    max_round_trip(scenario, &table, &nodes)
 }
 
 /// One-way latencies, indexed by the positions of sender and receiver in `nodes`.

@@ -251,7 +251,7 @@ impl ScheduleCursor {
     /// Takes the next step of the later faults, and returns the commands to execute, if any.
     pub(super) fn take_fault_commands(&mut self, script: &Script) -> Vec<Command> {
         let Some(plan) = &script.scenario.later_faults else { return Vec::new() };
-        plan.step(self.faults.get_or_insert_with(|| plan.start()), script.scenario.labs)
+        plan.step(self.faults.get_or_insert_with(|| plan.start()), &script.scenario)
     }
 }
 

@@ -13,6 +13,7 @@ use super::Session;
 use super::activity::ClusterActivity;
 use super::before_after::{OutcomeBucket, Outcomes};
 use super::fault_intervals::FaultTracker;
+use super::recovery::Disturbances;
 use super::view_model::{
     ClusterLoadView, FaultInterval, LatencyView, LoadCell, NodeLoadSeries, Role,
 };
@@ -65,13 +66,14 @@ struct PendingOperation {
 
 /// The latencies and failures of one cluster's client operations.
 #[derive(Clone, Debug, Default)]
-pub(super) struct ClusterLatency {
+pub struct ClusterLatency {
     /// Keyed by client and operation number.
     pending: BTreeMap<(NodeId, u32), PendingOperation>,
     pub(super) overall: Histogram,
     /// Operations that succeeded only after a retry.
     retried: u64,
     pub(super) buckets: ChartBuckets<Rc<OutcomeBucket>>,
+    pub(super) disturbances: Disturbances,
 }
 
 /// Returns `list[index]`, growing the list with defaults if needed.
@@ -167,6 +169,7 @@ impl TimeSeries {
         };
         outcomes.latencies.add(latency);
         cluster.overall.add(latency);
+        cluster.disturbances.first_success_at.get_or_insert(event.at);
         // Attribute the operation to the node whose reply completed it.
         if let Some(reply) = self.last_delivery
             && reply.seq == event.cause
@@ -191,6 +194,9 @@ impl TimeSeries {
         let last_cut = self.cuts.last().copied().unwrap_or(Time::ZERO);
         let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(now)).segment_mut(last_cut);
         outcomes.failed += failed;
+        if !completed.is_empty() {
+            cluster.disturbances.first_success_at.get_or_insert(now);
+        }
         for histogram in [&mut outcomes.latencies, &mut cluster.overall, activity.latencies_mut()] {
             for group in completed {
                 histogram.add_repeated(now.since(group.arrived_at), group.count);

@@ -71,6 +71,7 @@ impl Session {
         MetricSource {
             metrics: &run.metrics,
             monitors: &run.monitors,
+            latencies: &run.time_series.clusters,
             nodes: &run.nodes,
             world: &run.world,
             scenario,

@@ -228,7 +228,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     /// Periodic retries, to recover from lost messages and leader changes.
     #[cold]
     pub(super) fn poll(&mut self, ctx: &mut ServerContext<'_, H>) {
-        ctx.set_timer(ShardingTimer::Poll.into(), self.config.poll_interval);
+        ctx.set_timer(ShardingTimer::Poll.into(), self.config.poll_period(ctx.message_cost));
         let now = ctx.now;
         let mut proposed = core::mem::take(&mut self.proposed);
         proposed.retain(|_, proposal| self.is_in_flight(proposal, now));

@@ -67,6 +67,16 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.step_host(Input::Request { id: IMMEDIATE_REQUEST, request }, Some(proposal), ctx);
     }
 
+    /// The tokens of the commands that this node has proposed in its present term as the group's
+    /// leader, and that have yet to be applied.
+    pub fn proposed_tokens(&self, group: GroupId) -> impl Iterator<Item = &H::Token> {
+        let term = self.leader_term(group);
+        let is_current = move |request: &&InFlightRequest<H::Token>| {
+            request.group == group && Some(request.entry_id.term) == term
+        };
+        self.in_flight.iter().filter(is_current).map(|request| &request.token)
+    }
+
     /// Queues a read, which ends in `Handler::on_read_ready` or `Handler::on_read_refused`. A
     /// follower asks its leader for the read index once, so callers need their own timeout. With
     /// `lease`, a leader may rely on its lease instead of a round of heartbeats.

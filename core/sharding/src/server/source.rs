@@ -341,7 +341,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let since = transfer.throttled_period.map_or(now, |period| period.first);
         // A waiting transfer is deferred again at every poll, so one that has not been for two
         // polls is no longer waiting.
-        let recent_window = self.config.poll_interval.scaled(200);
+        let recent_window = self.config.poll_period(ctx.message_cost).scaled(200);
         let has_waited_longer = |period: ThrottledPeriod| {
             period.first < since && now.since(period.latest) <= recent_window
         };

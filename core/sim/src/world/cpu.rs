@@ -1,10 +1,14 @@
-//! The CPU model: a single-server FIFO queue for each node that has a processing cost. See the
+//! The CPU model: a single-server queue for each node that has a processing cost. See the
 //! [crate's terms](crate#terms).
 //!
 //! By default a node handles a message in no time, so it can never be overloaded. With a cost, the
 //! messages that arrive queue up, and each is delivered to the machine when its service time ends.
 //! For example, if a message costs 10 ms and three arrive together, they are delivered after 10, 20
 //! and 30 ms.
+//!
+//! A short queue is served in the order of arrival. Once new work has had to wait for longer than
+//! `OVERLOAD_WAIT`, the node counts as overloaded, and all other messages go first. A message whose
+//! deadline has passed is dropped at no cost. [`Admission`] explains both rules.
 //!
 //! Timers, disk completions and requests bypass the queue, so load delays a node's replies but not
 //! its heartbeats. A pause suspends the queue, and a crash drops it. A node's slowdown scales its
@@ -17,9 +21,13 @@ use crate::trace::{Event, Fault, LossReason, SimEventKind, Unhashed};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use shardlab_base::machine::{Input, Machine};
+use shardlab_base::machine::{Admission, Input, Machine};
 use shardlab_base::time::MAX_COMPUTED_MICROS;
 use shardlab_base::{Duration, NodeId, Time};
+
+/// New work that has waited for longer than this shows a standing queue, and not just a few
+/// arrivals in a row. The value is below every default timeout.
+const OVERLOAD_WAIT: Duration = Duration::millis(20);
 
 /// Overrides for a node's costs; `None` keeps the current value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,12 +65,21 @@ pub struct ProcessedMessage<Message> {
 }
 
 #[derive(Clone, Debug)]
-struct QueuedMessage<M: Machine> {
-    from: NodeId,
+pub(super) struct QueuedMessage<M: Machine> {
+    pub(super) from: NodeId,
     /// Sequence number of the send event.
-    send_seq: u32,
-    bytes: u32,
-    message: M::Message,
+    pub(super) send_seq: u32,
+    pub(super) bytes: u32,
+    pub(super) admission: Admission,
+    pub(super) arrived_at: Time,
+    pub(super) message: M::Message,
+}
+
+/// A waiting message, numbered in the order of arrival.
+#[derive(Clone, Debug)]
+struct Waiting<M: Machine> {
+    number: u64,
+    queued: QueuedMessage<M>,
 }
 
 /// A period in which the CPU works on one message. A pause cuts it short.
@@ -72,15 +89,20 @@ struct ServiceInterval {
     end: Time,
 }
 
-/// The messages that wait for a node's CPU. The one at the front is in service.
+/// The messages that use a node's CPU or wait for it.
 #[derive(Clone, Debug)]
 pub(super) struct CpuQueue<M: Machine> {
     pub(super) per_message: Duration,
     pub(super) per_entry: Duration,
-    queue: VecDeque<QueuedMessage<M>>,
+    /// The message in service.
+    current: Option<QueuedMessage<M>>,
+    new_work: VecDeque<Waiting<M>>,
+    /// The other waiting messages, which belong to work that has begun.
+    ongoing_work: VecDeque<Waiting<M>>,
+    arrival_count: u64,
     /// `None` while the CPU is idle or the node is paused.
     in_service: Option<ServiceInterval>,
-    /// Service time left when the node was paused.
+    /// The service time that the current message had left when the CPU last started or stopped.
     remaining: Duration,
     /// Incremented when a service interval ends. A `CpuDone` event of an older generation belongs
     /// to an interrupted interval and is ignored.
@@ -88,7 +110,7 @@ pub(super) struct CpuQueue<M: Machine> {
     busy_time: Duration,
     peak_queue_len: u32,
     last_processed: Option<ProcessedMessage<M::Message>>,
-    /// `busy_time` when the front message entered service.
+    /// `busy_time` when the current message entered service.
     busy_at_start: Duration,
 }
 
@@ -97,7 +119,10 @@ impl<M: Machine> CpuQueue<M> {
         Self {
             per_message: Duration::ZERO,
             per_entry: Duration::ZERO,
-            queue: VecDeque::new(),
+            current: None,
+            new_work: VecDeque::new(),
+            ongoing_work: VecDeque::new(),
+            arrival_count: 0,
             in_service: None,
             remaining: Duration::ZERO,
             generation: 0,
@@ -112,6 +137,22 @@ impl<M: Machine> CpuQueue<M> {
         let entries = u128::from(M::message_entries(message));
         let total = u128::from(self.per_message.0) + u128::from(self.per_entry.0) * entries;
         Duration(total.min(MAX_COMPUTED_MICROS) as u64)
+    }
+
+    fn len(&self) -> u32 {
+        (usize::from(self.current.is_some()) + self.new_work.len() + self.ongoing_work.len()) as u32
+    }
+
+    /// Removes the waiting message whose turn it is.
+    fn pop_next(&mut self, now: Time) -> Option<QueuedMessage<M>> {
+        let is_turn_of_new_work = match (self.new_work.front(), self.ongoing_work.front()) {
+            (Some(new), Some(ongoing)) => {
+                new.number < ongoing.number && now.since(new.queued.arrived_at) <= OVERLOAD_WAIT
+            }
+            (new, _) => new.is_some(),
+        };
+        let queue = if is_turn_of_new_work { &mut self.new_work } else { &mut self.ongoing_work };
+        queue.pop_front().map(|waiting| waiting.queued)
     }
 
     /// Ends the current service interval.
@@ -129,7 +170,7 @@ impl<M: Machine> World<M> {
     #[must_use]
     pub fn cpu_load(&self, node: NodeId) -> Option<CpuLoad> {
         let cpu = self.nodes.get(node.index())?.cpu.as_deref()?;
-        let queue_len = cpu.queue.len() as u32;
+        let queue_len = cpu.len();
         let elapsed =
             cpu.in_service.map_or(Duration::ZERO, |service| self.now.since(service.start));
         Some(CpuLoad {
@@ -193,35 +234,48 @@ impl<M: Machine> World<M> {
     pub(super) fn enqueue_message(
         &mut self,
         to: NodeId,
-        from: NodeId,
-        send_seq: u32,
-        bytes: u32,
-        message: M::Message,
+        queued: QueuedMessage<M>,
+        out: &mut Vec<Event<M>>,
     ) {
         let Some(cpu) = &mut self.nodes[to.index()].cpu else { return };
-        cpu.queue.push_back(QueuedMessage { from, send_seq, bytes, message });
-        cpu.peak_queue_len = cpu.peak_queue_len.max(cpu.queue.len() as u32);
-        if cpu.in_service.is_none() {
-            self.start_processing(to, /* remaining */ None);
+        cpu.arrival_count += 1;
+        let queue =
+            if queued.admission.is_new_work { &mut cpu.new_work } else { &mut cpu.ongoing_work };
+        queue.push_back(Waiting { number: cpu.arrival_count, queued });
+        cpu.peak_queue_len = cpu.peak_queue_len.max(cpu.len());
+        if cpu.current.is_none() {
+            self.start_next(to, out);
         }
     }
 
-    /// Starts serving the front message, or resumes it if `remaining` is given.
-    fn start_processing(&mut self, node: NodeId, remaining: Option<Duration>) {
-        let slot = &mut self.nodes[node.index()];
+    /// Starts serving the next message that has not expired, if there is one.
+    fn start_next(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
+        let (now, slot) = (self.now, &mut self.nodes[node.index()]);
         let Some(cpu) = &mut slot.cpu else { return };
-        let Some(first) = cpu.queue.front() else { return };
-        let end = self.now
-            + remaining.unwrap_or_else(|| cpu.cost(&first.message).scaled(slot.slowdown_percent));
-        cpu.in_service = Some(ServiceInterval { start: self.now, end });
-        if remaining.is_none() {
+        while let Some(next) = cpu.pop_next(now) {
+            if next.admission.has_expired_after(now.since(next.arrived_at)) {
+                let lost = SimEventKind::Lost { reason: LossReason::Expired };
+                self.trace.write(out, now, node, next.send_seq, lost);
+                continue;
+            }
+            cpu.remaining = cpu.cost(&next.message).scaled(slot.slowdown_percent);
             cpu.busy_at_start = cpu.busy_time;
+            cpu.current = Some(next);
+            return self.run_cpu(node);
         }
-        let generation = cpu.generation;
-        self.queue.push(end, ScheduledEvent::CpuDone { node, generation });
     }
 
-    /// Delivers the front message and starts on the next.
+    /// Works on the current message for its remaining time, at its start or after a pause.
+    pub(super) fn run_cpu(&mut self, node: NodeId) {
+        let Some(cpu) = &mut self.nodes[node.index()].cpu else { return };
+        if cpu.current.is_some() {
+            let (end, generation) = (self.now + cpu.remaining, cpu.generation);
+            cpu.in_service = Some(ServiceInterval { start: self.now, end });
+            self.queue.push(end, ScheduledEvent::CpuDone { node, generation });
+        }
+    }
+
+    /// Delivers the current message and starts on the next.
     pub(super) fn finish_processing(
         &mut self,
         node: NodeId,
@@ -234,7 +288,7 @@ impl<M: Machine> World<M> {
             return;
         }
         cpu.stop(now);
-        let Some(QueuedMessage { from, send_seq, bytes, message }) = cpu.queue.pop_front() else {
+        let Some(QueuedMessage { from, send_seq, bytes, message, .. }) = cpu.current.take() else {
             return;
         };
         let service_time = Duration(cpu.busy_time.0 - cpu.busy_at_start.0);
@@ -244,7 +298,7 @@ impl<M: Machine> World<M> {
         self.dispatch(node, cause, Input::Message { from, message }, out);
         // The step may have halted the node.
         if self.power(node) == PowerState::Up {
-            self.start_processing(node, /* remaining */ None);
+            self.start_next(node, out);
         }
     }
 
@@ -255,17 +309,13 @@ impl<M: Machine> World<M> {
         }
     }
 
-    pub(super) fn resume_cpu(&mut self, node: NodeId) {
-        let remaining = self.nodes[node.index()].cpu.as_ref().map(|cpu| cpu.remaining);
-        self.start_processing(node, remaining);
-    }
-
     /// Drops the queued messages of a node that has crashed, and traces them as lost.
     pub(super) fn clear_cpu_queue(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         let now = self.now;
         let Some(cpu) = &mut self.nodes[node.index()].cpu else { return };
         cpu.stop(now);
-        for queued in core::mem::take(&mut cpu.queue) {
+        let waiting = cpu.ongoing_work.drain(..).chain(cpu.new_work.drain(..));
+        for queued in cpu.current.take().into_iter().chain(waiting.map(|waiting| waiting.queued)) {
             let lost = SimEventKind::Lost { reason: LossReason::ReceiverDown };
             self.trace.write(out, now, node, queued.send_seq, lost);
         }

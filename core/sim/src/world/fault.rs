@@ -144,7 +144,7 @@ impl<M: Machine> World<M> {
             for pending in slot.pause_backlog.drain(..) {
                 self.queue.push(self.now, pending);
             }
-            self.resume_cpu(node);
+            self.run_cpu(node);
         }
     }
 

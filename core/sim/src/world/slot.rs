@@ -5,12 +5,13 @@ use super::PowerState;
 use super::cpu::CpuQueue;
 use crate::clock::Clock;
 use crate::disk::{Disk, DiskProfile};
+use crate::network::Network;
 use crate::trace::{Event, SimEventKind, digest, hash_header, sent_digest};
 use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use shardlab_base::machine::{Effect, Machine, RequestId, WriteError};
-use shardlab_base::{NodeId, Rng, Time};
+use shardlab_base::machine::{Admission, Effect, Machine, RequestId, WriteError};
+use shardlab_base::{Duration, NodeId, Rng, Time};
 
 /// An entry in the event queue. `send_seq`, `set_by_seq` and `cause` identify the trace event that
 /// scheduled it.
@@ -25,6 +26,7 @@ pub(super) enum ScheduledEvent<M: Machine> {
         send_seq: u32,
         sent_at: Time,
         bytes: u32,
+        admission: Admission,
         message: M::Message,
     },
     Timer {
@@ -45,7 +47,7 @@ pub(super) enum ScheduledEvent<M: Machine> {
         incarnation: u32,
         write_seq: u32,
     },
-    /// The CPU finishes the message at the front of its queue.
+    /// The CPU finishes its current message.
     CpuDone {
         node: NodeId,
         /// Makes the event stale if the CPU has been interrupted since it was scheduled.
@@ -151,6 +153,11 @@ pub(super) struct NodeSlot<M: Machine> {
 }
 
 impl<M: Machine> NodeSlot<M> {
+    /// How long the answer to a request would wait for this node's disk or network interface.
+    pub(super) fn output_backlog(&self, now: Time, node: NodeId, network: &Network) -> Duration {
+        self.disk.acked_at().since(now).max(network.nic_backlog(now, node))
+    }
+
     /// Decides whether a new write fails. In-flight writes count against the capacity.
     pub(super) fn decide_write_error(&mut self, bytes: u64) -> Option<WriteError> {
         let DiskProfile { capacity, failure_ppm, .. } = self.disk.profile;

@@ -6,7 +6,7 @@
 
 use super::*;
 use crate::network::{NetworkPartition, NodeSelector};
-use crate::ping::{Ping, PingConfig};
+use crate::ping::{Ping, PingConfig, PingMessage};
 use alloc::vec;
 
 /// Makes `Ping` reply with its count of completed writes, behind a fence: the reply is held back
@@ -268,6 +268,40 @@ fn cpu_cost_serializes_message_processing() {
     );
     assert!(load.peak_queue_len >= 2, "{load:?}");
     assert_eq!(world.cpu_load(NodeId(0)), None);
+}
+
+#[test]
+fn an_overloaded_cpu_finishes_ongoing_work_first_and_drops_expired_work() {
+    let StartedWorld { mut world, mut out } = two_nodes(Duration::seconds(10));
+    let change =
+        NodeCostChange { per_message: Some(Duration::millis(10)), ..NodeCostChange::default() };
+    world.preset_costs(NodeId(1), change);
+    let mut send = |world: &mut World<Ping>, admission| {
+        let seq = world.next_event_seq();
+        world.send(
+            NodeId(0),
+            NodeId(1),
+            PingMessage::Pong(0),
+            admission,
+            /* cause */ 0,
+            &mut out,
+        );
+        seq
+    };
+    run(&mut world, Time(100_000), &mut Vec::new());
+    for _ in 0..30 {
+        send(&mut world, Admission::NEW_WORK.within(Duration::millis(200)));
+    }
+    run(&mut world, Time(150_000), &mut Vec::new());
+    let ongoing = send(&mut world, Admission::default());
+    run(&mut world, Time(1_000_000), &mut out);
+    let delivery = out.iter().find(|event| event.cause == ongoing && event.node == NodeId(1));
+    assert!(delivery.unwrap().at < Time(180_000), "it waits only for the message in service");
+    // New work may wait for 150 ms, in which the CPU starts 15 of the 30 messages and the other one.
+    let is_expired = |event: &&Event<Ping>| {
+        matches!(event.kind, SimEventKind::Lost { reason: LossReason::Expired })
+    };
+    assert!((14..=16).contains(&out.iter().filter(is_expired).count()));
 }
 
 #[test]

@@ -290,7 +290,7 @@ impl Index {
     /// Whether a write must check its keys against the index, which may still be incomplete.
     #[must_use]
     pub fn rejects_duplicates(&self) -> bool {
-        self.unique && self.state != IndexState::DeleteOnly
+        self.unique && self.state >= IndexState::WriteOnly
     }
 
     /// The entry for `row` in a global index: the indexed, included and shard key columns and the
@@ -325,6 +325,28 @@ impl Table {
     #[must_use]
     pub fn is_reference(&self) -> bool {
         self.sharding.rule.is_reference()
+    }
+
+    /// The lower bound of the oldest time partition, which rises when partitions are dropped.
+    #[must_use]
+    pub fn first_time_partition(&self) -> Option<i64> {
+        self.time_partitions.map(|partitions| partitions.start)
+    }
+
+    /// Whether a statement may have another effect than it had under the `earlier` definition.
+    /// Online jobs keep plans valid until they alter a column, so their versions do not count.
+    #[must_use]
+    pub fn differs_visibly_from(&self, earlier: &Self) -> bool {
+        fn unique_keys(table: &Table) -> impl Iterator<Item = u32> {
+            let public = table.indexes.iter().filter(|index| index.state.is_public());
+            public.filter(|index| index.unique).map(|index| index.id)
+        }
+        self.version.oldest_plan != earlier.version.oldest_plan
+            && (self.version.row_format() != earlier.version.row_format()
+                || self.columns != earlier.columns
+                || self.checks != earlier.checks
+                || self.foreign_keys != earlier.foreign_keys
+                || unique_keys(self).ne(unique_keys(earlier)))
     }
 
     /// The shards that store `row`, out of `shards`. Only a reference table has more than one.
@@ -559,10 +581,8 @@ impl Catalog {
         for table in self.tables.values() {
             for index in table.indexes.iter().filter(needs_feed) {
                 let created_at = removed.get(&index.name).map_or(version, |feed| feed.created_at);
-                self.feeds.insert(
-                    index.name.clone(),
-                    Feed::new(table.name.clone(), created_at, /* is_for_index */ true),
-                );
+                self.feeds
+                    .insert(index.name.clone(), Feed::for_index(table.name.clone(), created_at));
             }
         }
     }

@@ -14,6 +14,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_syntax::quote_identifier;
+use shardlab_sql_syntax::statement::FeedOmission;
 use shardlab_sql_value::logical_time::Timestamp;
 use shardlab_sql_value::{Row, Value};
 
@@ -25,6 +26,8 @@ pub struct Feed {
     pub created_at: Timestamp,
     /// Whether the feed was created implicitly, to maintain an asynchronous global index.
     pub is_for_index: bool,
+    /// The changes that DDL may make although the feed will not report them.
+    pub omission: Option<FeedOmission>,
     /// The layouts that the table's rows have had, oldest first. The feed of an index records none.
     pub layouts: Vec<Rc<RowLayout>>,
 }
@@ -58,8 +61,12 @@ impl RowLayout {
 
 impl Feed {
     #[must_use]
-    pub fn new(table: String, created_at: Timestamp, is_for_index: bool) -> Self {
-        Self { table, created_at, is_for_index, layouts: Vec::new() }
+    pub fn new(table: String, created_at: Timestamp, omission: Option<FeedOmission>) -> Self {
+        Self { table, created_at, is_for_index: false, omission, layouts: Vec::new() }
+    }
+
+    pub(crate) fn for_index(table: String, created_at: Timestamp) -> Self {
+        Self { is_for_index: true, ..Self::new(table, created_at, /* omission */ None) }
     }
 
     /// The layout in which the feed reports a change of this table version. The first layout also

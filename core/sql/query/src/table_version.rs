@@ -35,6 +35,8 @@ pub struct TableVersion {
     /// The version of the latest split or merge. Older plans look for some keys on the wrong
     /// shards. Only the shards that gave or received keys learn of such a version.
     pub oldest_route: u32,
+    /// The version begins a rollback, and no shard learns of it. The shards keep the previous one.
+    pub is_catalog_only: bool,
     /// The version in which the table was created, or in which all its rows were last rewritten.
     pub rewritten_in: u32,
     /// The columns that were added and dropped since `rewritten_in`, oldest first.
@@ -79,6 +81,8 @@ pub struct ConstraintSet {
 /// How far the construction of an index has come. The states are listed in order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum IndexState {
+    /// The job is rolling back. Nobody will read the entries, so writes ignore the index.
+    Abandoned,
     /// Writes remove entries but add none. A gateway that does not know the index yet would leave
     /// an added entry behind when it deletes the row.
     DeleteOnly,

@@ -26,7 +26,7 @@
 
 use super::{PredicateLock, SerializableMode, WrittenRow};
 use crate::txn::{Timestamp, TxnId, restart_error};
-use alloc::collections::BTreeMap;
+use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
@@ -39,9 +39,9 @@ struct SsiTxn {
     predicate_locks: Vec<PredicateLock>,
     writes: Vec<WrittenRow>,
     /// Readers that must serialize before this transaction.
-    in_conflicts: Vec<TxnId>,
+    in_conflicts: BTreeSet<TxnId>,
     /// Writers that must serialize after this transaction.
-    out_conflicts: Vec<TxnId>,
+    out_conflicts: BTreeSet<TxnId>,
 
     /// Set once the transaction has committed. A one-phase commit takes its timestamp from its
     /// shard, so this is then only an upper bound.
@@ -58,9 +58,18 @@ struct SsiTxn {
 
 /// The rw-conflict graph of active serializable transactions and the committed ones that overlap
 /// them. A transaction's ID is also its snapshot.
+///
+/// One idle transaction keeps all later commits in the graph, so no request may scan all of it.
+///
+/// **Invariant:** between requests, no dangerous structure has a victim left to doom. A request
+/// therefore examines only the structures that contain the transaction which it has changed.
 #[derive(Clone, Debug, Default)]
 pub(super) struct SsiTracker {
     txns: BTreeMap<TxnId, SsiTxn>,
+    /// The members of `txns` that have not committed.
+    active: BTreeSet<TxnId>,
+    /// The other members, in the order of their commit timestamps.
+    committed: BTreeSet<(Timestamp, TxnId)>,
     deferred: BTreeMap<TxnId, DeferredSnapshot>,
 }
 
@@ -151,6 +160,7 @@ impl SsiTracker {
                 DeferredSnapshot { snapshot: txn_id, writers: self.active_writers() },
             );
         } else {
+            self.active.insert(txn_id);
             self.txns.insert(
                 txn_id,
                 SsiTxn { read_only: mode == SerializableMode::ReadOnly, ..SsiTxn::default() },
@@ -168,17 +178,13 @@ impl SsiTracker {
 
     /// Returns the uncommitted transactions that are allowed to write, even if they have not yet.
     pub(super) fn active_writers(&self) -> Vec<TxnId> {
-        self.txns
-            .iter()
-            .filter(|(_, txn)| txn.commit_ts.is_none() && !txn.read_only)
-            .map(|(txn_id, _)| *txn_id)
-            .collect()
+        self.active.iter().copied().filter(|txn_id| !self.txns[txn_id].read_only).collect()
     }
 
     /// Returns the commit timestamps of the transaction's committed out-conflicts.
     pub(super) fn out_conflict_commits(&self, txn_id: TxnId) -> Vec<Timestamp> {
-        let out_conflicts = self.txns.get(&txn_id).map_or(&[][..], |txn| &txn.out_conflicts);
-        out_conflicts.iter().filter_map(|writer| self.txns.get(writer)?.earliest_commit()).collect()
+        let writers = self.txns.get(&txn_id).into_iter().flat_map(|txn| &txn.out_conflicts);
+        writers.filter_map(|writer| self.txns.get(writer)?.earliest_commit()).collect()
     }
 
     /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
@@ -199,7 +205,10 @@ impl SsiTracker {
         now: Timestamp,
     ) -> SqlResult<Timestamp> {
         self.prepare(txn_id)?;
-        Ok(*self.txns.get_mut(&txn_id).ok_or_else(unknown_txn)?.certified_at.get_or_insert(now))
+        let txn = self.txns.get_mut(&txn_id).ok_or_else(unknown_txn)?;
+        let certified_at = *txn.certified_at.get_or_insert(now);
+        self.doom_victims_around(txn_id);
+        Ok(certified_at)
     }
 
     pub(super) fn is_tracked(&self, txn_id: TxnId) -> bool {
@@ -208,22 +217,18 @@ impl SsiTracker {
 
     /// Returns the other transactions that are invisible to this one's snapshot.
     fn concurrent(&self, txn_id: TxnId) -> Vec<TxnId> {
-        let others =
-            self.txns.iter().filter(|(id, other)| **id != txn_id && other.is_invisible_at(txn_id));
-        others.map(|(id, _)| *id).collect()
+        let later_commits = self.committed.iter().rev().take_while(|(commit, _)| *commit > txn_id);
+        let others = self.active.iter().chain(later_commits.map(|(_, other)| other));
+        others.copied().filter(|other| *other != txn_id).collect()
     }
 
     /// Records the edge at both of its ends.
     fn add_rw_conflict(&mut self, reader: TxnId, writer: TxnId) {
-        if let Some(txn) = self.txns.get_mut(&reader)
-            && !txn.out_conflicts.contains(&writer)
-        {
-            txn.out_conflicts.push(writer);
+        if let Some(txn) = self.txns.get_mut(&reader) {
+            txn.out_conflicts.insert(writer);
         }
-        if let Some(txn) = self.txns.get_mut(&writer)
-            && !txn.in_conflicts.contains(&reader)
-        {
-            txn.in_conflicts.push(reader);
+        if let Some(txn) = self.txns.get_mut(&writer) {
+            txn.in_conflicts.insert(reader);
         }
     }
 
@@ -252,9 +257,9 @@ impl SsiTracker {
         self.check_serializable(txn_id)
     }
 
-    /// Dooms a victim in every dangerous structure.
-    fn doom_victims(&mut self) {
-        while let Some(victim) = self.find_victim() {
+    /// Dooms a victim in every dangerous structure that contains this transaction.
+    fn doom_victims_around(&mut self, txn_id: TxnId) {
+        while let Some(victim) = self.find_victim(txn_id) {
             if let Some(txn) = self.txns.get_mut(&victim) {
                 txn.doomed = true;
             }
@@ -263,7 +268,7 @@ impl SsiTracker {
 
     /// Dooms victims, and fails if this transaction is one of them.
     pub(super) fn check_serializable(&mut self, txn_id: TxnId) -> SqlResult<()> {
-        self.doom_victims();
+        self.doom_victims_around(txn_id);
         match self.txns.get(&txn_id) {
             Some(txn) if txn.doomed => {
                 Err(SqlError::new(SqlState::SerializationFailure, SERIALIZATION_FAILURE)
@@ -280,22 +285,29 @@ impl SsiTracker {
         (!txn.doomed).then_some(Member { id: txn_id, txn })
     }
 
-    /// Returns a transaction that must be aborted to break a dangerous structure.
-    fn find_victim(&self) -> Option<TxnId> {
-        for (pivot_id, pivot_txn) in self.txns.iter().filter(|(_, txn)| !txn.doomed) {
-            let pivot = Member { id: *pivot_id, txn: pivot_txn };
-            for writer in pivot_txn.out_conflicts.iter().filter_map(|id| self.undoomed(*id)) {
-                for reader in pivot_txn.in_conflicts.iter().filter_map(|id| self.undoomed(*id)) {
-                    let structure = Structure { reader, pivot, writer };
-                    if structure.is_dangerous()
-                        && let Some(victim) = structure.victim()
-                    {
-                        return Some(victim);
-                    }
-                }
-            }
-        }
-        None
+    /// The undoomed transactions at the other ends of these edges.
+    fn members<'t>(&'t self, edges: &'t BTreeSet<TxnId>) -> impl Iterator<Item = Member<'t>> {
+        edges.iter().filter_map(|txn_id| self.undoomed(*txn_id))
+    }
+
+    /// Returns a transaction that must be aborted to break a dangerous structure in which this one
+    /// is the pivot, the writer or the reader.
+    fn find_victim(&self, txn_id: TxnId) -> Option<TxnId> {
+        let own = self.undoomed(txn_id)?;
+        let as_pivot = self.members(&own.txn.in_conflicts).flat_map(|reader| {
+            let writers = self.members(&own.txn.out_conflicts);
+            writers.map(move |writer| Structure { reader, pivot: own, writer })
+        });
+        let as_writer = self.members(&own.txn.in_conflicts).flat_map(|pivot| {
+            let readers = self.members(&pivot.txn.in_conflicts);
+            readers.map(move |reader| Structure { reader, pivot, writer: own })
+        });
+        let as_reader = self.members(&own.txn.out_conflicts).flat_map(|pivot| {
+            let writers = self.members(&pivot.txn.out_conflicts);
+            writers.map(move |writer| Structure { reader: own, pivot, writer })
+        });
+        let structures = as_pivot.chain(as_writer).chain(as_reader);
+        structures.filter(Structure::is_dangerous).find_map(|structure| structure.victim())
     }
 
     /// Commits at `now`, or returns the timestamp of an earlier attempt.
@@ -306,7 +318,9 @@ impl SsiTracker {
             return Ok(timestamp);
         }
         txn.commit_ts = Some(now);
-        self.doom_victims();
+        self.active.remove(&txn_id);
+        self.committed.insert((now, txn_id));
+        self.doom_victims_around(txn_id);
         // A deferred snapshot is unsafe if it misses this transaction but sees one that must
         // serialize after it. It then starts over.
         let (out_commits, writers) = (self.out_conflict_commits(txn_id), self.active_writers());
@@ -324,7 +338,7 @@ impl SsiTracker {
     /// Calls `abort` for every transaction that is no longer live.
     pub(super) fn abort_unless(&mut self, is_live: impl Fn(TxnId) -> bool, clock: &mut Timestamp) {
         self.deferred.retain(|id, _| is_live(*id));
-        let ended: Vec<TxnId> = self.txns.keys().copied().filter(|id| !is_live(*id)).collect();
+        let ended: Vec<TxnId> = self.active.iter().copied().filter(|id| !is_live(*id)).collect();
         ended.into_iter().for_each(|id| self.abort(id, clock));
     }
 
@@ -339,27 +353,35 @@ impl SsiTracker {
             *clock = certified_at.commit_deadline().max(*clock);
             // A prepared transaction cannot fail to commit.
             let _ = self.commit(txn_id, *clock);
-        } else if self.txns.get(&txn_id).is_some_and(|txn| txn.commit_ts.is_none()) {
-            self.txns.remove(&txn_id);
-            for txn in self.txns.values_mut() {
-                txn.in_conflicts.retain(|reader| *reader != txn_id);
-                txn.out_conflicts.retain(|writer| *writer != txn_id);
-            }
+        } else if self.active.remove(&txn_id) {
+            self.remove(txn_id);
             self.collect_garbage();
+        }
+    }
+
+    /// Removes a transaction and its edges from the graph.
+    fn remove(&mut self, txn_id: TxnId) {
+        let Some(removed) = self.txns.remove(&txn_id) else { return };
+        for neighbor in removed.in_conflicts.union(&removed.out_conflicts) {
+            if let Some(neighbor) = self.txns.get_mut(neighbor) {
+                neighbor.in_conflicts.remove(&txn_id);
+                neighbor.out_conflicts.remove(&txn_id);
+            }
         }
     }
 
     /// Drops the committed transactions that can no longer be part of a dangerous structure. A
     /// commit that every active snapshot sees can gain no new rw-conflict.
     fn collect_garbage(&mut self) {
-        let oldest_active = self.txns.iter().find(|(_, txn)| txn.commit_ts.is_none());
-        let oldest_snapshot = oldest_active.map_or(Timestamp::MAX, |(id, _)| *id);
-        let is_concurrent = |txn: &SsiTxn| txn.is_invisible_at(oldest_snapshot);
-        // Also keep the writers to which a retained transaction has an out-conflict: a new reader
-        // can still make that transaction a pivot, with such a writer as `out`.
-        let concurrent = self.txns.values().filter(|txn| is_concurrent(txn));
-        let out_conflicts: Vec<TxnId> =
-            concurrent.flat_map(|txn| txn.out_conflicts.iter().copied()).collect();
-        self.txns.retain(|txn_id, txn| is_concurrent(txn) || out_conflicts.contains(txn_id));
+        let oldest_snapshot = self.active.first().copied().unwrap_or(Timestamp::MAX);
+        // Such a commit stays while a concurrent transaction has an out-conflict to it, because a
+        // new reader can still make that transaction a pivot, with the commit as `out`.
+        let is_concurrent = |txn_id: &TxnId| self.txns[txn_id].is_invisible_at(oldest_snapshot);
+        let is_garbage = |(_, txn_id): &(Timestamp, TxnId)| {
+            !self.txns[txn_id].in_conflicts.iter().any(is_concurrent)
+        };
+        let visible_to_all = ..=(oldest_snapshot, TxnId::MAX);
+        let garbage: Vec<_> = self.committed.extract_if(visible_to_all, is_garbage).collect();
+        garbage.into_iter().for_each(|(_, txn_id)| self.remove(txn_id));
     }
 }

@@ -54,6 +54,7 @@ pub use schema::SchemaOp;
 pub use settlement::ResolvedTimestamps;
 pub use store::{ShardStore, TxnState};
 pub use transfer::{TransferBatch, TransferCursor, TransferStep};
+pub(crate) use wire::row_bytes;
 pub use wire::{
     Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, PageRange, ProbedRow, Receipt,
     ReturnedRow, RowWrite, RowWriteEntry, ShardRequest, ShardResponse, StageInput, TableWrite,

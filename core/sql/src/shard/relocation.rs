@@ -169,15 +169,17 @@ impl ShardStore {
         relocation: Option<&Relocation>,
     ) -> SqlResult<ShardResponse> {
         let (mut rows, mut scanned, mut next_row_id) = (Vec::new(), 0, None);
+        let mut bytes = 0;
         self.with_table(context, &page.table, context.snapshot, |view| {
             view.scan_from(page.from_row_id, &mut |row| {
-                if scanned == page.max_rows {
+                if scanned == page.max_rows || bytes >= page.max_bytes {
                     next_row_id = Some(row.row_id());
                     return Ok(RowFlow::Stop);
                 }
                 scanned += 1;
                 let row = row.unpack();
                 if relocation.is_none_or(|relocation| relocation.needs_copy(&row)) {
+                    bytes += super::row_bytes(&row);
                     rows.push(row.into_owned());
                 }
                 Ok(RowFlow::Continue)

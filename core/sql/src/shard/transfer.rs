@@ -13,6 +13,11 @@
 //! That is safe because a change carries the whole new row. Replaying all changes after 40 in order
 //! leaves each row at its latest version, whichever version the scan has copied.
 //!
+//! The `TxnState` can be large, because it has the write intents. The cut-over therefore waits for a
+//! large transaction that was open during the scan, which costs no availability. It cannot wait for
+//! every later one, or a bulk load would keep the shard from ever moving. A state that is still too
+//! large for one batch travels in several.
+//!
 //! If a schema change restarted the copy, periodic DDL could keep it from ever finishing. The next
 //! batch carries the new definitions instead. The destination builds any new index from the rows
 //! that it has, and gives older changes the current columns when it replays them.
@@ -28,6 +33,7 @@
 
 use super::wire::{ITEM_BYTES, row_bytes};
 use super::{Change, ShardStore, TablePartition, TxnState};
+use crate::txn::TxnId;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -49,6 +55,10 @@ pub struct TransferCursor {
     /// The number of schema changes that the destination reflects; `None` before the first batch.
     schema_changes: Option<u64>,
     tables: BTreeMap<Rc<str>, TableCursor>,
+    /// The latest transaction that was open during round 0.
+    newest_txn: TxnId,
+    /// The bytes of the `TxnState` that have been sent, which begins once the source has stopped.
+    pub sent_state_bytes: u64,
 }
 
 impl TransferCursor {
@@ -105,6 +115,9 @@ pub struct TransferBatch {
     schema: Option<SchemaUpdate>,
     pub(super) rows: Vec<CopiedRow>,
     pub(super) changes: Vec<CopiedChange>,
+    /// The size of the part of the `TxnState` that the batch carries. The simulation encodes no
+    /// messages, so the destination takes the whole value from the final one.
+    pub state_bytes: u64,
 }
 
 /// Brings the destination's set of tables up to date.
@@ -152,7 +165,10 @@ impl TransferBatch {
 
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.schema.is_none() && self.rows.is_empty() && self.changes.is_empty()
+        self.schema.is_none()
+            && self.rows.is_empty()
+            && self.changes.is_empty()
+            && self.state_bytes == 0
     }
 
     #[must_use]
@@ -160,7 +176,7 @@ impl TransferBatch {
         let rows: u64 = self.rows.iter().map(|copied| row_bytes(&copied.row)).sum();
         let changes: u64 = self.changes.iter().map(|copied| copied.change.bytes()).sum();
         let tables = self.schema.as_ref().map_or(0, |schema| schema.definitions.len()) as u64;
-        ITEM_BYTES * tables + rows + changes
+        ITEM_BYTES * tables + rows + changes + self.state_bytes
     }
 }
 
@@ -181,6 +197,9 @@ impl ShardStore {
         }
         let mut cursor = cursor.clone();
         let schema = self.reconcile_tables(&mut cursor);
+        if cursor.round == 0 {
+            cursor.newest_txn = self.state.active.keys().next_back().copied().unwrap_or_default();
+        }
         let batch = TransferBatch { schema, ..TransferBatch::default() };
         let mut step = TransferStep { batch, cursor };
         let Some(spare_bytes) = self.scan_into(&mut step, max_bytes) else { return Some(step) };
@@ -301,6 +320,15 @@ impl ShardStore {
         let mut names = self.stored_names().into_iter();
         cursor.schema_changes == Some(self.state.schema_changes)
             && names.all(|name| cursor.tables.get(name).is_some_and(is_complete))
+    }
+
+    /// Whether the cut-over should wait for a transaction or a resharding that has more than
+    /// `max_bytes` of uncommitted rows here.
+    #[must_use]
+    pub fn has_large_open_work(&self, cursor: &TransferCursor, max_bytes: u64) -> bool {
+        let mut early_txns = self.state.active.range(..=cursor.newest_txn);
+        early_txns.any(|(_, txn)| txn.bytes() > max_bytes)
+            || self.state.imports.values().any(|imports| imports.bytes() > max_bytes)
     }
 
     /// Applies a batch at the destination.

@@ -91,6 +91,8 @@ pub struct PageRange {
     pub table: String,
     pub from_row_id: i64,
     pub max_rows: u64,
+    /// The page also ends once the rows that it returns have this size.
+    pub max_bytes: u64,
 }
 
 /// The rows from an earlier stage of a query that a fragment reads on one shard.
@@ -273,7 +275,7 @@ const ROW_HEADER_BYTES: u64 = 4;
 /// A lock, or the identity of a written row.
 pub(super) const ITEM_BYTES: u64 = 16;
 
-pub(super) fn row_bytes(row: &[Value]) -> u64 {
+pub(crate) fn row_bytes(row: &[Value]) -> u64 {
     ROW_HEADER_BYTES + row.iter().map(Value::size_bytes).sum::<u64>()
 }
 

@@ -4,7 +4,7 @@
 use crate::Parser;
 use crate::ast::Ident;
 use crate::lexer::TokenKind;
-use crate::statement::JobCommand;
+use crate::statement::{FeedOmission, JobCommand};
 use crate::statement::{NewShardKey, ReshardAction, ShardSource, Statement};
 use shardlab_sql_value::SqlResult;
 use shardlab_sql_value::logical_time::Timestamp;
@@ -111,12 +111,22 @@ impl Parser<'_> {
         }
     }
 
-    /// Parses the rest of `CREATE CHANGEFEED name FOR [TABLE] table`.
+    /// Parses the rest of `CREATE CHANGEFEED name FOR [TABLE] table [OMITTING EXPIRY | REWRITES]`.
     pub(crate) fn parse_create_feed(&mut self) -> SqlResult<Statement> {
         let name = self.parse_ident("a changefeed")?;
         self.expect_keyword("for")?;
         self.eat_keyword("table");
-        Ok(Statement::CreateFeed { name, table: self.parse_table_name()? })
+        let table = self.parse_table_name()?;
+        let omission = if !self.eat_keyword("omitting") {
+            None
+        } else if self.eat_keyword("expiry") {
+            Some(FeedOmission::Expiry)
+        } else if self.eat_keyword("rewrites") {
+            Some(FeedOmission::Rewrites)
+        } else {
+            return Err(self.unexpected("EXPIRY or REWRITES"));
+        };
+        Ok(Statement::CreateFeed { name, table, omission })
     }
 
     /// Parses the rest of `FETCH CHANGES FROM name [AFTER 'timestamp']`.

@@ -54,6 +54,7 @@ pub enum Statement {
     CreateFeed {
         name: Ident,
         table: Ident,
+        omission: Option<FeedOmission>,
     },
     /// FETCH CHANGES. `after` acknowledges the changes up to that timestamp.
     FetchChanges {
@@ -153,6 +154,16 @@ pub struct MedianKey {
     pub table: String,
     pub shard: usize,
     pub key: Vec<Value>,
+}
+
+/// Changes to a table's rows that its feed cannot report, and that the feed's reader can do without.
+/// DDL that makes any other such change is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FeedOmission {
+    /// `OMITTING EXPIRY`: the reader keeps the rows of dropped time partitions, as an archive does.
+    Expiry,
+    /// `OMITTING REWRITES`: the reader copies the table again when DDL has rewritten its rows.
+    Rewrites,
 }
 
 impl Statement {

@@ -155,3 +155,18 @@ fn a_key_is_freed_before_another_row_takes_it() {
         ["delete|(1,0)|", "delete|(2,7)|", "insert||(2,0)", "insert||(3,7)"]
     );
 }
+
+#[test]
+fn ddl_may_not_change_rows_behind_a_feed() {
+    let mut cluster = with_feed();
+    reply(&mut cluster, "update t set n = 1");
+    for change in
+        ["alter n type bigint using n * 100", "add extra int generated always as (n + 1) stored"]
+    {
+        let error = cluster.run(&format!("alter table t {change}")).expect_err(change);
+        assert_eq!(error.state, SqlState::FeatureNotSupported);
+    }
+    reply(&mut cluster, "alter table t alter n type bigint; alter table t add extra int");
+    reply(&mut cluster, "drop changefeed f; create changefeed f for t omitting rewrites");
+    reply(&mut cluster, "alter table t alter n type int using n * 100");
+}

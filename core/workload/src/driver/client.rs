@@ -18,7 +18,9 @@ use shardlab_runtime::client::Backoff;
 use shardlab_sql::{Reply, SqlError, SqlState};
 
 const MAX_RETRIES: u32 = 50;
-const RETRY_BACKOFF: Backoff = Backoff { initial: Duration::millis(2), max: Duration::millis(128) };
+/// The pauses must be able to grow until all clients together retry less often than one contended
+/// row can commit. Otherwise the retries of a past burst would keep aborting each other.
+const RETRY_BACKOFF: Backoff = Backoff { initial: Duration::millis(2), max: Duration::seconds(4) };
 /// The pause before the next request. A failed request is not retried, so this never grows.
 const FAILURE_PAUSE: Backoff = Backoff::uncapped(Duration::millis(50));
 

@@ -15,6 +15,9 @@ use shardlab_base::{Duration, Rng, Time, fixed};
 use shardlab_sql::{Reply, SqlError};
 
 const MAX_QUEUED_REQUESTS: usize = 1_000;
+/// Nobody waits longer than this for a request to begin. Serving such requests anyway would keep the
+/// database overloaded long after a burst. A scenario that states its `backlog` has no such limit.
+const MAX_QUEUE_WAIT: Duration = Duration::seconds(5);
 const MICROS_PER_SECOND: u128 = 1_000_000;
 /// A rate is given in millionths of a request per second.
 const MILLION: u128 = 1_000_000;
@@ -121,7 +124,12 @@ impl ClientPool {
         while !self.idle.is_empty()
             && let Some(request) = self.queued.pop_front()
         {
-            self.assign(request, Origin::Queue, cx);
+            let has_limit = cx.generator.spec.overrides.backlog.is_none();
+            if has_limit && cx.now.since(request.arrived_at) > MAX_QUEUE_WAIT {
+                cx.emit(TrafficEvent::Expired);
+            } else {
+                self.assign(request, Origin::Queue, cx);
+            }
         }
         let is_closed_loop = cx.generator.spec.rate_millionths.is_none();
         while is_closed_loop && self.remaining_arrivals > 0 && !self.idle.is_empty() {

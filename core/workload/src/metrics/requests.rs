@@ -11,7 +11,7 @@ use shardlab_runtime::metric::Histogram;
 pub(super) struct RequestStats {
     pub(super) counts: TxnCounts,
     pub(super) latencies: Histogram,
-    /// Requests that were dropped because the queue was full.
+    /// Requests that were dropped because the queue was full, or had held them for too long.
     pub(super) shed: u64,
     /// Requests that were still queued when their workload stopped.
     pub(super) abandoned: u64,
@@ -36,6 +36,11 @@ impl RequestStats {
             self.rows_read += cost.rows_read;
             self.rows_written += cost.rows_written;
         }
+    }
+
+    pub(super) fn expire(&mut self, age: Duration) {
+        self.shed += 1;
+        self.latencies.add(age);
     }
 
     pub(super) fn abandon(&mut self, age: Duration) {

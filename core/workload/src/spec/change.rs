@@ -9,6 +9,7 @@ use crate::{TrafficSpec, Workload};
 use alloc::collections::BTreeMap;
 use alloc::{format, string::String, vec::Vec};
 use core::hash::{Hash, Hasher};
+use shardlab_runtime::lab::OfferedLoad;
 
 /// One key that takes a share of the requests. The others follow the usual distribution.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -103,6 +104,17 @@ pub struct WorkloadChange {
     pub(super) settings: Vec<Setting>,
     /// The options as they were written.
     pub text: String,
+}
+
+impl WorkloadChange {
+    #[must_use]
+    pub fn offered_load(&self) -> OfferedLoad {
+        let rate = self.settings.iter().rev().find_map(|setting| match setting {
+            Setting::Rate(rate) => Some(*rate),
+            _ => None,
+        });
+        rate.map_or(OfferedLoad::Unchanged, OfferedLoad::from)
+    }
 }
 
 impl Hash for WorkloadChange {

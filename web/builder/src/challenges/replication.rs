@@ -36,7 +36,8 @@ const CAUSE_STALE_READ: Challenge = Challenge {
 
 const STOP_STALE_READS: Challenge = Challenge {
     title: "Stop the stale reads",
-    hint: "Raise R or W until R + W > N, and see what that costs in latency.",
+    hint: "Raise R or W until R + W > N, and see what that costs in latency. If the picture blames \
+           the clocks, no quorum helps until they are right again.",
     // Only reads whose quorum must meet that of a write are checked, so luck does not count.
     goal: &[
         STALE_READ,

@@ -5,6 +5,7 @@ mod challenges;
 mod edits;
 mod fault_effects;
 mod faults;
+mod pictures;
 mod presets;
 mod quick;
 mod sharded_presets;

@@ -325,7 +325,7 @@ fn read_result(story: &Story, nodes: &[NodeBox], areas: &Areas) -> Option<Vec<Sh
         Some(value) => format!("read {key} = {}", story.name(value)),
         None => format!("failed to read {key}"),
     };
-    if story.sets.is_stale {
+    if story.sets.is_stale() {
         text = format!("× {text}: stale");
     }
     let text = shortened(&text, areas.frame.width / 1.2 - 30.0);

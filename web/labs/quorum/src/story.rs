@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use shardlab_lab_quorum::quorum_sets::{
-    Participant, QuorumSet, QuorumSetsView, ReadResult, ValueView,
+    Participant, QuorumSet, QuorumSetsView, ReadResult, StaleCause, ValueView,
 };
 use shardlab_layout::picture::model::{Note, Tone};
 use shardlab_layout::unit;
@@ -177,7 +177,7 @@ impl Story {
         // An attempt without a quorum is retried, so counting it would overstate the failures.
         let answered = reads.len() - count(ReadResult::NoQuorum);
         // The verdict already counts the stale reads when one is shown.
-        if answered > 0 && !self.sets.is_stale {
+        if answered > 0 && !self.sets.is_stale() {
             let last = unit::quantity(answered as u64, "reads");
             rule += &format!(" · Last {last}: {} stale", count(ReadResult::Stale));
         }
@@ -190,7 +190,7 @@ impl Story {
         let succeeded =
             |set: &Option<QuorumSet>| set.as_ref().is_some_and(|set| set.value.is_some());
         let is_scripted_miss = !sets.is_busy && !sets.read_covers_write;
-        sets.is_stale || (is_scripted_miss && succeeded(&sets.write) && succeeded(&sets.read))
+        sets.is_stale() || (is_scripted_miss && succeeded(&sets.write) && succeeded(&sets.read))
     }
 
     /// Whether the read's replicas knew of a scripted write, but preferred another value. With skewed
@@ -209,7 +209,7 @@ impl Story {
     pub(crate) fn holds_stale_value(&self, node: &Participant) -> bool {
         let returned = self.sets.read.as_ref().and_then(|set| set.value.as_ref());
         // An absent record may be a later delete whose tombstone was purged.
-        self.sets.is_stale && node.stored != ValueView::Absent && returned == Some(&node.stored)
+        self.sets.is_stale() && node.stored != ValueView::Absent && returned == Some(&node.stored)
     }
 
     fn names(&self, is_wanted: impl Fn(&Participant) -> bool) -> String {
@@ -246,6 +246,9 @@ impl Story {
                     format!("Too few machines acknowledged the write of {key}."),
                 );
             }
+            (_, Some(read)) if let Some(cause) = self.sets.stale_cause => {
+                self.stale_outcome(read, cause)
+            }
             (None, None) => "Waiting for a read or a write.".to_owned(),
             (Some(write), None) => self.write_outcome(write),
             (None, Some(read)) => {
@@ -267,6 +270,29 @@ impl Story {
             return format!("The write of {key} succeeded once {members} had stored it.");
         }
         format!("The write of {key} succeeded, because {fallbacks} stood in for a missing replica.")
+    }
+
+    fn stale_outcome(&self, read: &QuorumSet, cause: StaleCause) -> String {
+        let readers = self.names(|node| is_member(Some(read), node));
+        let shared = self.names(|node| self.is_in_both_sets(node));
+        match cause {
+            StaleCause::ReplicasLackedWrite if shared.is_empty() => {
+                format!("A stale read: {readers} lacked an acknowledged write.")
+            }
+            StaleCause::ReplicasLackedWrite => {
+                format!("The sets overlap at {shared}, but the write was no longer there.")
+            }
+            StaleCause::EarlierWriteWon => {
+                "A stale read: clocks disagree, so an earlier write has won by timestamp."
+                    .to_owned()
+            }
+            StaleCause::ClientKeptOlderSibling => {
+                "A stale read: clocks disagree, so the client kept the earlier sibling.".to_owned()
+            }
+            StaleCause::Unknown => {
+                format!("A stale read: {readers} returned an overwritten value.")
+            }
+        }
     }
 
     /// The outcome when both requests succeeded. An overlap does not settle it: a machine can lose a
@@ -292,8 +318,6 @@ impl Story {
             format!("The sets overlap at {shared}, {consequence}.")
         } else if sets.read_covers_write {
             "The sets do not overlap. The write just happened to arrive in time.".to_owned()
-        } else if sets.is_stale {
-            format!("A stale read: {readers} lacked an acknowledged write.")
         } else {
             format!("The sets do not overlap, and {readers} answered without the write.")
         }

@@ -67,7 +67,7 @@ impl Outbox {
         }
         for effect in raft_effects {
             match effect {
-                Effect::Send { to, message } => ctx.send(to, Message::Raft(Rc::new(message))),
+                Effect::Send { to, message, .. } => ctx.send(to, Message::Raft(Rc::new(message))),
                 Effect::SetTimer { timer, after } => ctx.set_timer(Timer::Raft(timer), after),
                 Effect::CancelTimer(timer) => ctx.cancel_timer(Timer::Raft(timer)),
                 Effect::Persist(write) => persist(changes.take(), Some(write), ctx),

@@ -204,5 +204,6 @@ fn explain_loss(reason: LossReason) -> &'static str {
         LossReason::ReceiverDown => "its receiver is down",
         LossReason::Dropped => "the scenario drops it",
         LossReason::BufferFull => "its receiver is paused and has no room for more",
+        LossReason::Expired => "its deadline passes in its receiver's queue",
     }
 }

@@ -315,8 +315,7 @@ impl ClientOperation<'_> {
             has_failed,
             invoked_at: self.invoked_at.0,
             completed_at: self.completed_at.map(|time| time.0),
-            is_stale: !has_failed
-                && attempt.is_some_and(|read| read.missed_write(finished).is_some()),
+            is_stale: attempt.is_some_and(|read| read.is_stale),
         }
     }
 }

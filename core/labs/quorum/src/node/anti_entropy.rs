@@ -89,7 +89,7 @@ impl Node {
         if let Some(peer) = peers.get(self.next_peer % peers.len().max(1)) {
             self.next_peer = self.next_peer.wrapping_add(1);
             let tree = Rc::new(self.merkle_tree(*peer, ctx));
-            ctx.send(*peer, Message::CompareTree { tree });
+            ctx.send_with(*peer, Message::CompareTree { tree }, self.periodic_admission());
         }
         if let Some(interval) = self.config.spec.anti_entropy_interval {
             ctx.set_timer(Timer::AntiEntropy, interval);

@@ -27,6 +27,7 @@ use crate::replication::{ConsistencyLevel, Dot, PreferenceList, VersionVector};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::machine::Admission;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::Value;
 
@@ -99,6 +100,18 @@ impl PendingPut {
 }
 
 impl Node {
+    /// As in Cassandra, an overloaded replica drops a request for which the coordinator no longer
+    /// waits. A hint then brings a write to the replica.
+    pub(super) fn replica_admission(&self) -> Admission {
+        Admission::default().within(self.config.spec.coordinator_deadline())
+    }
+
+    /// The next round repeats a handoff or a comparison of trees, so it need not wait in a queue. It
+    /// is dropped sooner than a client's request, which it would otherwise crowd out.
+    pub(super) fn periodic_admission(&self) -> Admission {
+        Admission::default().within(self.config.spec.quorum_timeout.scaled(/* percent */ 50))
+    }
+
     /// The quorum at `level`. Without a level, it is `default_size` of all replicas.
     pub(super) fn quorum(
         &self,
@@ -231,7 +244,8 @@ impl Node {
     ) {
         let local_id = ctx.id;
         for &replica in replicas.iter().filter(|replica| **replica != local_id) {
-            ctx.send(replica, Message::replicate(token, record.clone(), ReplicationReason::Write));
+            let request = Message::replicate(token, record.clone(), ReplicationReason::Write);
+            ctx.send_with(replica, request, self.replica_admission());
         }
         if replicas.contains(&local_id) {
             if is_duplicate {

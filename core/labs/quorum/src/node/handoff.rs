@@ -156,7 +156,8 @@ impl Node {
                 if !is_tombstone(&record.cells) {
                     self.value_forwarded_at.insert(record.key.position(), ctx.now);
                 }
-                ctx.send(replica, Message::replicate(token, record, ReplicationReason::Handoff));
+                let delivery = Message::replicate(token, record, ReplicationReason::Handoff);
+                ctx.send_with(replica, delivery, self.periodic_admission());
             }
         }
         self.schedule_handoff(ctx);

@@ -94,7 +94,11 @@ impl Node {
         ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
         let local_id = ctx.id;
         for &node in targets.iter().filter(|node| **node != local_id) {
-            ctx.send(node, Message::Read { token, key: key.clone() });
+            ctx.send_with(
+                node,
+                Message::Read { token, key: key.clone() },
+                self.replica_admission(),
+            );
         }
         // The coordinator reads its own copy, unless it is still restoring that from its peers.
         if targets.contains(&local_id) && self.is_rebuilt(&key) {

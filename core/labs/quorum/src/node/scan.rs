@@ -52,7 +52,8 @@ impl Node {
             layout.nodes().count() as u32 + self.config.spec.read_quorum() - replicas;
         ctx.set_timer(Timer::QuorumTimeout { token }, self.config.spec.quorum_timeout);
         for node in layout.nodes().filter(|node| *node != local_id) {
-            ctx.send(node, Message::ReadRange { token, from: from.clone(), count });
+            let request = Message::ReadRange { token, from: from.clone(), count };
+            ctx.send_with(node, request, self.replica_admission());
         }
         let local = self.read_range(&from, count);
         self.scans.insert(

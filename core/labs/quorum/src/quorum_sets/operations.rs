@@ -3,7 +3,7 @@
 //! A client's request starts an operation, the coordinator's messages to the replicas reveal its
 //! token, and the responses with that token fill its set. The parent module defines *set*.
 
-use super::{QuorumSet, ReadResult, ValueView};
+use super::{QuorumSet, ReadResult, StaleCause, ValueView};
 use crate::message::ReplicationReason;
 use crate::record::newest;
 use crate::replication::{ConsistencyLevel, DefaultLevels};
@@ -54,6 +54,8 @@ pub(crate) struct Operation<'t> {
     /// The replica for which each fallback was asked to hold a hint.
     hint_targets: BTreeMap<NodeId, NodeId>,
     pub(crate) reply: Option<Reply<'t>>,
+    /// The client has this read's result, and the checker has counted it as stale.
+    pub(crate) is_stale: bool,
 }
 
 impl Operation<'_> {
@@ -103,22 +105,41 @@ impl Operation<'_> {
         self.responses.iter().any(|response| Some(&response.from) == target)
     }
 
-    /// The latest write among `operations` that makes this read stale.
+    /// Among `operations`, a write that this stale read should have returned: one that its replicas
+    /// lacked, or else the last to begin of those that were acknowledged before the read.
     pub(crate) fn missed_write<'a>(&self, operations: &'a [Self]) -> Option<&'a Self> {
         let Message::GetReply { cells, .. } = self.reply?.message else { return None };
-        operations.iter().rfind(|write| {
-            let Message::Put(put) = write.request else { return false };
-            write.acknowledged_seq.is_some_and(|seq| seq < self.request_seq)
-                && write.key == self.key
-                && !cells.context().covers(put.dot)
-                && cells.iter().all(|cell| cell.version < put.cell.version)
+        let is_candidate = |write: &&Self| {
+            write.key == self.key
+                && write.acknowledged_seq.is_some_and(|seq| seq < self.request_seq)
+                && matches!(write.request, Message::Put(put) if newest(cells) != Some(&put.cell))
+        };
+        operations.iter().filter(is_candidate).max_by_key(|write| {
+            (self.stale_cause(Some(write)) == StaleCause::ReplicasLackedWrite, write.request_seq)
         })
     }
 
-    pub(crate) fn read_result(&self, operations: &[Self]) -> ReadResult {
+    /// Explains why this stale read did not return the write `missed`, if that is still known.
+    pub(crate) fn stale_cause(&self, missed: Option<&Self>) -> StaleCause {
+        let reply = self.reply.map(|reply| reply.message);
+        let (Some(Message::GetReply { cells, .. }), Some(Message::Put(put))) =
+            (reply, missed.map(|write| write.request))
+        else {
+            return StaleCause::Unknown;
+        };
+        if cells.contains(put.dot) {
+            StaleCause::ClientKeptOlderSibling
+        } else if newest(cells).is_some_and(|returned| returned.version > put.cell.version) {
+            StaleCause::EarlierWriteWon
+        } else {
+            StaleCause::ReplicasLackedWrite
+        }
+    }
+
+    pub(crate) fn read_result(&self) -> ReadResult {
         if self.has_failed() {
             ReadResult::NoQuorum
-        } else if self.missed_write(operations).is_some() {
+        } else if self.is_stale {
             ReadResult::Stale
         } else {
             ReadResult::Fresh
@@ -196,6 +217,10 @@ impl<'t> Operations<'t> {
                 operations.on_send(event.seq, event.at, event.cause, event.node, to, message);
             }
         }
+        let metrics = &session.playback_run().metrics.clusters()[cluster].client;
+        for read in operations.finished.iter_mut().filter(|operation| operation.is_read()) {
+            read.is_stale = !read.has_failed() && metrics.was_stale(read.client, read.op);
+        }
         operations
     }
 
@@ -255,6 +280,7 @@ impl<'t> Operations<'t> {
             arrivals: BTreeMap::new(),
             hint_targets: BTreeMap::new(),
             reply: None,
+            is_stale: false,
         });
     }
 

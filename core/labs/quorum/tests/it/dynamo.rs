@@ -64,6 +64,7 @@ impl TestCluster {
         }
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {
+                coordinator_deadline: spec.coordinator_deadline(),
                 levels: shardlab_lab_quorum::replication::DefaultLevels::default(),
                 layout: layout.clone(),
                 // Keep concurrent versions as siblings instead of letting the last write win.

@@ -165,10 +165,10 @@ impl TestCluster {
                     Effect::SetTimer { timer: timer @ Timer::LocalWriteDurable { .. }, .. } => {
                         inputs.push(Input::Timer(timer));
                     }
-                    Effect::Send { to, message } if to == CLIENT => {
+                    Effect::Send { to, message, .. } if to == CLIENT => {
                         self.replies.push(ClientReply { at: self.now, message });
                     }
-                    Effect::Send { to, message } => {
+                    Effect::Send { to, message, .. } => {
                         let delay = match self.network {
                             NetworkModel::Latency { write, other } => match &message {
                                 Message::Replicate { .. } => Some(write.sample(&mut self.rng)),

@@ -9,7 +9,7 @@ use crate::entry_history::lab_event;
 use crate::kv::Kv;
 use crate::read_mode::ReadMode;
 use crate::replica::Replica;
-use crate::{ClientRequest, Message, Process, ReplicaEvent, stale_read};
+use crate::{ClientRequest, Message, Process, ReplicaEvent};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
@@ -18,6 +18,7 @@ use core::ops::RangeInclusive;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_raft::{Body, Entry, RaftEvent, Role, Term};
 use shardlab_runtime::client::display::LatestRequest;
+use shardlab_runtime::client::metrics::ClientMetrics;
 use shardlab_runtime::client::{ClientEvent, Invocation, Op, OpKind, Outcome};
 use shardlab_runtime::lab::{self, ClusterView, TraceEvent};
 use shardlab_runtime::session::Session;
@@ -53,8 +54,6 @@ struct Operation<'t> {
     completed_at: Option<Time>,
     retries: u32,
     outcome: Option<&'t Outcome>,
-    /// The event that completed the operation or, until then, the one that invoked it.
-    last_seq: u32,
 }
 
 /// One replica's log and reads, as far as the scanned events reveal them.
@@ -170,7 +169,6 @@ impl<'t> RecentEvents<'t> {
                 completed_at: None,
                 retries: 0,
                 outcome: None,
-                last_seq: event.seq,
             };
             self.operations.insert(event.node, operation);
         }
@@ -180,22 +178,16 @@ impl<'t> RecentEvents<'t> {
             ClientEvent::Completed { op, outcome } if *op == latest.invocation.op => {
                 latest.outcome = Some(outcome);
                 latest.completed_at = Some(event.at);
-                latest.last_seq = event.seq;
             }
             _ => {}
         }
     }
 
-    /// The latest operation of each client. `last_stale_start` is the start of the latest read that
-    /// the metrics found stale.
-    pub(super) fn requests(
-        &self,
-        session: &Session,
-        last_stale_start: Option<Time>,
-    ) -> BTreeMap<NodeId, LatestRequest> {
+    /// The latest operation of each client.
+    pub(super) fn requests(&self, metrics: &ClientMetrics) -> BTreeMap<NodeId, LatestRequest> {
         let operations = self.operations.iter();
         operations
-            .map(|(client, operation)| (*client, operation.describe(session, last_stale_start)))
+            .map(|(client, operation)| (*client, operation.describe(*client, metrics)))
             .collect()
     }
 
@@ -278,14 +270,8 @@ impl LeaderRead {
 }
 
 impl Operation<'_> {
-    fn describe(&self, session: &Session, last_stale_start: Option<Time>) -> LatestRequest {
-        let Invocation { kind, key, value, expected, queue_time, .. } = self.invocation.clone();
-        // Explaining a read is expensive, and the metrics rule out most reads.
-        let may_be_stale = self.outcome.is_some()
-            && last_stale_start.is_some_and(|start| start + queue_time >= self.invoked_at);
-        // An explanation of a single step only says that the search was cut short.
-        let is_stale = may_be_stale
-            && session.explain(|trace| stale_read::explain(trace, self.last_seq)).len() > 1;
+    fn describe(&self, client: NodeId, metrics: &ClientMetrics) -> LatestRequest {
+        let Invocation { op, kind, key, value, expected, .. } = self.invocation.clone();
         LatestRequest {
             request: wording::request(&Op { kind, key, value, expected }),
             answer: self.outcome.map(wording::answer),
@@ -294,7 +280,7 @@ impl Operation<'_> {
                 self.outcome,
                 Some(Outcome::Unknown | Outcome::Refused | Outcome::CasMismatch(_))
             ),
-            is_stale,
+            is_stale: metrics.was_stale(client, op),
             invoked_at: self.invoked_at.0,
             completed_at: self.completed_at.map(|time| time.0),
         }

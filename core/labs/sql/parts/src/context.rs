@@ -16,6 +16,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::machine::Admission;
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{Reply, SqlResult};
@@ -227,7 +228,12 @@ impl PartContext<'_> {
 
     /// Sends a message to the same part on another node.
     pub fn send(&mut self, to: NodeId, message: impl Payload) {
-        self.process.perform(PartEffect::Send { to, part: self.part, message: Rc::new(message) });
+        self.send_with(to, message, Admission::default());
+    }
+
+    pub fn send_with(&mut self, to: NodeId, message: impl Payload, admission: Admission) {
+        let (part, message) = (self.part, Rc::new(message));
+        self.process.perform(PartEffect::Send { to, part, message, admission });
     }
 
     /// Records an event in the trace, where the part's observer sees it.

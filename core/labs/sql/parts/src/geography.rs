@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_runtime::lab::Lab;
 use shardlab_runtime::lab::setup::Builder;
+use shardlab_sharding::configuration::Configuration;
 
 /// A position in [`Geography::names`].
 pub type RegionId = usize;
@@ -21,14 +22,19 @@ pub struct Geography {
     /// The region of each node name that the scenario mentions, even if no such node exists yet.
     members: BTreeMap<String, RegionId>,
     nodes: BTreeMap<NodeId, RegionId>,
+    /// The region for each number that a `FailureDomain` can have.
+    domains: BTreeMap<u16, RegionId>,
 }
 
 impl Geography {
     /// Reads the scenario's `region` statements, and locates `nodes` in them.
     pub fn new<L: Lab>(builder: &Builder<'_, L>, nodes: &[NodeId]) -> Self {
         let mut geography = Self::default();
-        for location in builder.locations().iter().filter(|location| location.is_region) {
+        for (number, location) in
+            (1..).zip(builder.locations()).filter(|(_, location)| location.is_region)
+        {
             let region = geography.find_or_add(&location.name);
+            geography.domains.insert(number, region);
             geography.members.extend(location.nodes.iter().map(|name| (name.clone(), region)));
         }
         for node in nodes {
@@ -65,6 +71,14 @@ impl Geography {
     #[must_use]
     pub fn find(&self, name: &str) -> Option<RegionId> {
         self.names.iter().position(|known| known == name)
+    }
+
+    /// Like `region_of`, but also knows the machines that have joined the cluster since this copy
+    /// was made, because the shard map records their failure domains.
+    #[must_use]
+    pub fn locate(&self, node: NodeId, shard_map: &Configuration) -> Option<RegionId> {
+        let domain = || shard_map.topology.failure_domains.0.get(&node);
+        self.region_of(node).or_else(|| self.domains.get(&domain()?.region).copied())
     }
 
     /// `None` if the scenario has put the node in no region.

@@ -377,6 +377,7 @@ impl Host {
         self.with_part(part, process, |state, cx| state.on_retired(cx));
         let limits = Rc::make_mut(&mut self.limits);
         limits.pool.take_if(|pool| pool.part == part);
+        limits.retry.take_if(|retry| *retry == part);
         limits.throttle.take_if(|throttle| throttle.part == part);
     }
 

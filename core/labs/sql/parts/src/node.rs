@@ -8,6 +8,7 @@
 
 use crate::{Deployment, PartId, Payload};
 use alloc::rc::Rc;
+use shardlab_base::machine::Admission;
 use shardlab_base::machine::{Context, Machine};
 use shardlab_base::{Duration, NodeId, Rng, Time};
 
@@ -19,6 +20,7 @@ pub enum PartEffect {
         to: NodeId,
         part: PartId,
         message: Rc<dyn Payload>,
+        admission: Admission,
     },
     /// Sends all deployments, in their order, to the host on another node.
     Announce {

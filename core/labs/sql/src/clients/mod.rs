@@ -75,8 +75,8 @@ impl Clients {
                 outcome.catalog.iter().for_each(|catalog| self.parts.on_catalog(catalog));
                 self.pool.on_result(connection, seq, outcome, ctx.now);
             }
-            Input::Message { from, message: Message::Pong(epoch) } => {
-                self.pool.on_pong(from, epoch, ctx);
+            Input::Message { from, message: Message::Pong { epoch, running } } => {
+                self.pool.on_pong(from, epoch, &running, ctx);
             }
             Input::Message { from, message: Message::Deploy(parts) } => {
                 self.parts.on_announcement(from, &parts, ctx);

@@ -6,6 +6,9 @@
 //! or announces a new *epoch* to say that it has forgotten its connections
 //! (`gateway/connections.rs`).
 //!
+//! A statement may run for long, as when it waits for a lock. The gateway's keep-alives therefore
+//! list the running statements, and only the others are retransmitted.
+//!
 //! The statement on a broken connection fails, and the client's next one opens a new connection.
 //! For example, if a gateway crashes during a SELECT, the client sees a timeout. During a COMMIT,
 //! it is told that the outcome is unknown.
@@ -24,7 +27,9 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_base::machine::Admission;
 use shardlab_base::{NodeId, Time};
+use shardlab_runtime::client::RetransmissionPolicy;
 use shardlab_sql::SqlError;
 use shardlab_workload::{ADMIN_CLIENT, Unhashed};
 
@@ -46,6 +51,7 @@ pub(super) struct Pool {
     owners: BTreeMap<u32, ClientId>,
     next_connection: u32,
     last_seq: u64,
+    retransmission: RetransmissionPolicy,
     /// Sent with the statements of the workload and of parts.
     pub(super) limits: Rc<Limits>,
     /// Outcomes that have yet to be handed to their clients.
@@ -91,9 +97,29 @@ struct PendingStatement {
     text: Rc<str>,
     seq: u64,
     submitted_at: Time,
-    /// `None` while no gateway is available.
+    /// When the statement was last sent, or last reported to be running. `None` while no gateway is
+    /// available.
     sent_at: Option<Time>,
+    /// The gateway's next word on the statement completes a round trip that can be measured.
+    is_timed: bool,
+    /// The statement begins a client's transaction, and so queues behind the others that do.
+    is_new_work: bool,
     refusal: Option<SqlError>,
+}
+
+impl PendingStatement {
+    /// Notes that `gateway` has the statement.
+    fn confirm(&mut self, gateway: NodeId, now: Time, policy: &mut RetransmissionPolicy) {
+        policy.on_answer(gateway);
+        if let Some(sent_at) = self.sent_at.replace(now)
+            && core::mem::take(&mut self.is_timed)
+        {
+            policy.on_round_trip(gateway, now.since(sent_at));
+            if self.is_new_work {
+                policy.on_dequeued(gateway, sent_at, now);
+            }
+        }
+    }
 }
 
 /// What a client is told about the statement `text` when its connection breaks.
@@ -122,6 +148,7 @@ impl Pool {
             // Results from before a restart must match no statement. Starting from the time leaves
             // room for 2^16 statements in each microsecond that has passed.
             last_seq: now.0 << 16,
+            retransmission: config.retransmission_policy(node),
             completed: VecDeque::new(),
             limits: Rc::default(),
         }
@@ -154,6 +181,8 @@ impl Pool {
             seq: self.last_seq,
             submitted_at,
             sent_at: None,
+            is_timed: false,
+            is_new_work: false,
             refusal: None,
         });
     }
@@ -247,14 +276,17 @@ impl Pool {
 
     /// Sends or retransmits the client's statement, if a gateway is available.
     pub(super) fn send(&mut self, client: &ClientId, ctx: &mut ProcessContext<'_>) {
-        let Some(Connection { id, gateway, epoch, .. }) = self.connect(client, ctx.now) else {
+        let Some(Connection { id, gateway, epoch, in_block }) = self.connect(client, ctx.now)
+        else {
             return;
         };
         let Some(Session { name, statement: Some(statement), .. }) = self.sessions.get_mut(client)
         else {
             return;
         };
-        statement.sent_at = Some(ctx.now);
+        statement.is_timed = statement.sent_at.replace(ctx.now).is_none();
+        let is_background = matches!(client, ClientId::Part(..));
+        statement.is_new_work = !in_block && !is_background;
         let is_scripted = matches!(client, ClientId::Scripted(_));
         // Scripts, and the workload's set-up and audits, are exempt from pools and throttles.
         let is_limited = !is_scripted && *client != ClientId::Workload(ADMIN_CLIENT);
@@ -267,9 +299,17 @@ impl Pool {
             client: name.clone(),
             text: statement.text.clone(),
             is_scripted,
+            is_background,
             refusal: Unhashed(statement.refusal.clone()),
         };
-        ctx.send(self.config.gateways[gateway], Message::Statement(Rc::new(request)));
+        // A statement cannot expire, because its timeout begins at the gateway.
+        let admission =
+            if statement.is_new_work { Admission::NEW_WORK } else { Admission::default() };
+        ctx.send_with(
+            self.config.gateways[gateway],
+            Message::Statement(Rc::new(request)),
+            admission,
+        );
     }
 
     /// Ends the client's statement without an answer from the gateway.
@@ -294,7 +334,8 @@ impl Pool {
         else {
             return;
         };
-        let Some(statement) = statement.take_if(|pending| pending.seq == seq) else { return };
+        let Some(mut statement) = statement.take_if(|pending| pending.seq == seq) else { return };
+        statement.confirm(self.config.gateways[connection.gateway], now, &mut self.retransmission);
         connection.in_block = outcome.in_block;
         self.gateways[connection.gateway].last_heard = now;
         let latency = now.since(statement.submitted_at);
@@ -302,10 +343,24 @@ impl Pool {
         self.completed.push_back(Completion { client: client.clone(), outcome });
     }
 
-    pub(super) fn on_pong(&mut self, from: NodeId, epoch: u64, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn on_pong(
+        &mut self,
+        from: NodeId,
+        epoch: u64,
+        running: &[u64],
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let Some(index) = self.config.gateways.iter().position(|node| *node == from) else {
             return;
         };
+        self.retransmission.on_answer(from);
+        let statements =
+            self.sessions.values_mut().filter_map(|session| session.statement.as_mut());
+        for statement in statements
+            .filter(|statement| statement.sent_at.is_some() && running.contains(&statement.seq))
+        {
+            statement.confirm(from, ctx.now, &mut self.retransmission);
+        }
         // A new epoch breaks connections, and a gateway that is back can take waiting statements.
         let has_changed = Some(epoch) > self.gateways[index].epoch || !self.is_up(index, ctx.now);
         self.gateways[index] = GatewayStatus {
@@ -345,9 +400,12 @@ impl Pool {
             return self.on_broken_connection(client, broken, statement, ctx.now);
         }
         let Some(statement) = statement else { return };
-        if let Some(sent_at) = statement.sent_at {
+        if let (Some(sent_at), Some(connection)) = (statement.sent_at, connection) {
             // Once a statement has been sent, its timeout is the gateway's business.
-            if ctx.now.since(sent_at) >= self.config.retransmit_timeout() {
+            let gateway = self.config.gateways[connection.gateway];
+            if self.retransmission.is_overdue(gateway, sent_at, ctx.now)
+                && self.retransmission.try_retransmit(gateway, ctx.now)
+            {
                 self.send(client, ctx);
             }
         } else if ctx.now.since(statement.submitted_at) >= self.config.statement_timeout() {

@@ -126,7 +126,7 @@ impl Gateway {
         let connections = &mut self.connections;
         let peer = connections.peers.entry(from).or_default();
         if request.epoch != peer.epoch || peer.last_ping.has_closed(id) {
-            return ctx.send(from, Message::Pong(peer.epoch));
+            return self.send_pong(from, ctx);
         }
         // Until a restarted node's keep-alive arrives, its connection IDs may name old sessions.
         if request.booted_at != peer.last_ping.booted_at {
@@ -187,14 +187,13 @@ impl Gateway {
             return;
         }
         let has_restarted = ping.booted_at != peer.last_ping.booted_at;
-        let epoch = peer.epoch;
         peer.last_ping = Rc::clone(ping);
         peer.last_heard = ctx.now;
         self.close_connections(from, |id| ping.has_closed(id), ctx);
         if has_restarted {
             self.reset_connections(from, ctx);
         } else {
-            ctx.send(from, Message::Pong(epoch));
+            self.send_pong(from, ctx);
         }
     }
 
@@ -215,7 +214,16 @@ impl Gateway {
         let peer = self.connections.peers.entry(node).or_default();
         // Taking the time makes the epoch grow across restarts, although nothing is stored.
         peer.epoch = peer.epoch.max(ctx.now.0) + 1;
-        ctx.send(node, Message::Pong(peer.epoch));
+        self.send_pong(node, ctx);
+    }
+
+    fn send_pong(&self, node: NodeId, ctx: &mut ProcessContext<'_>) {
+        let epoch = self.connections.peers.get(&node).map_or(0, |peer| peer.epoch);
+        let open = self.connections.open.iter();
+        let running = open
+            .filter(|(id, connection)| connection.outcome.is_none() && self.owner(**id) == node);
+        let running = running.map(|(_, connection)| connection.request.seq).collect();
+        ctx.send(node, Message::Pong { epoch, running });
     }
 
     /// Closes those connections of `node` that `is_closed` selects, and cancels their statements.

@@ -76,7 +76,7 @@ impl Gateway {
         let mut gateway = Self {
             config: Rc::clone(config),
             engine: Engine::new(config.settings(), index, incarnation),
-            router: router::Router::new(config, caller),
+            router: router::Router::new(config, caller, ctx.id),
             connections: connections::Connections::default(),
             duties: duties::Duties::default(),
             admission: admission::Admission::new(ctx.now),
@@ -112,6 +112,14 @@ impl Gateway {
     }
 
     fn on_message(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
+        if let Message::ShardReply(_) | Message::NotLeader { .. } | Message::NotServed { .. } =
+            message
+        {
+            self.router.retransmission.on_answer(from);
+        }
+        if let Message::ShardReply(reply) = &message {
+            self.router.note_reply(reply.group, from, ctx.now);
+        }
         match message {
             Message::Statement(request) => self.on_statement(request, ctx),
             Message::Ping(ping) => self.on_ping(from, &ping, ctx),
@@ -120,7 +128,7 @@ impl Gateway {
             }),
             Message::NotLeader { id, leader } => {
                 self.update_round(id, ctx, |round, router, ctx| {
-                    round.on_not_leader(id, leader, router, ctx);
+                    round.on_not_leader(id, from, leader, router, ctx);
                 });
             }
             Message::NotServed { id, holder } => {
@@ -149,7 +157,7 @@ impl Gateway {
         batch: &MetadataReplies,
         ctx: &mut ProcessContext<'_>,
     ) {
-        self.router.on_metadata_replies(from, batch);
+        self.router.on_metadata_replies(from, batch, ctx.now);
         self.engine.observe_timestamp(batch.released_at);
         for AnsweredCall { id, replies } in &batch.calls {
             self.on_heartbeat_reply(*id, replies, ctx);

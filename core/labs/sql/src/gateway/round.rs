@@ -3,8 +3,12 @@
 //! A job wants one answer to each request of a round, but messages get lost, leaders change and
 //! shards move. Each request therefore has a *slot*, which schedules its next attempt until it is
 //! answered. The first attempt goes to the presumed leader, or for a follower read to the nearest
-//! replica. A rejection redirects the request, and silence makes it go to every replica that may
-//! have the shard. Shards recognize duplicates, so sending too often is harmless.
+//! replica. A rejection redirects the request. If the recipient falls silent, the request goes to
+//! every replica that may have the shard.
+//!
+//! Shards recognize duplicates, but each one costs CPU time. A recipient that goes on serving other
+//! requests is probably just busy, so it alone gets another copy, and only after the timeout and
+//! within the budget that the router's `RetransmissionPolicy` sets.
 //!
 //! For example, if n1 has crashed and n2 now leads its group, a request goes to n1, times out, and
 //! is broadcast to n1, n2 and n3. The rejection by n3 is ignored, and n2's reply teaches the router
@@ -18,6 +22,7 @@ use crate::message::{CallId, MetadataCall, ShardCall, ShardReply};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_base::machine::Admission;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sharding::configuration::{ReplicaGroup, ShardId};
 use shardlab_sql::gateway::{Responses, Round, RoutedRequest};
@@ -39,6 +44,8 @@ const JOB_REQUEST_PERCENT: u32 = 300;
 #[derive(Clone, Debug)]
 pub(super) struct PendingRound {
     pub(super) started_at: Time,
+    /// See [`RoundTerms::deadline`].
+    deadline: Option<Time>,
     pub(super) slots: Vec<RequestSlot>,
     /// `None` once the call has been answered, or if the round has none.
     metadata_call: Option<AwaitedMetadata>,
@@ -55,7 +62,7 @@ impl AwaitedMetadata {
     /// Adds the call to the router's next batch.
     fn queue(call: MetadataCall, router: &mut Router, now: Time) -> Self {
         router.queued_metadata.push(call.clone());
-        Self { call, retransmit_at: now + router.config.retransmit_timeout() }
+        Self { call, retransmit_at: now + router.metadata_timeout() }
     }
 }
 
@@ -76,6 +83,8 @@ pub(crate) struct RequestSlot {
     pub(crate) sent_to: Vec<Replica>,
     /// `None` once the slot is answered or skipped.
     next: Option<NextAttempt>,
+    /// The latest copy that went to a replica which was expected to answer it.
+    awaited_copy: Option<SentCopy>,
     /// The last attempt went to all replicas, so the followers' rejections are no news.
     was_broadcast: bool,
     rejections: u32,
@@ -89,9 +98,16 @@ enum Attempt {
     Nearest,
     /// The second nearest replica, because the nearest is slow.
     Hedge,
-    /// Every replica that may have the shard, because no leader is known or the presumed one is
-    /// silent.
+    /// Every replica that may have the shard, because no leader is known.
     Broadcast,
+    /// Whoever needs another copy, because the request is still unanswered (see `retransmit`).
+    Retransmit,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct SentCopy {
+    to: NodeId,
+    at: Time,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -101,15 +117,15 @@ struct NextAttempt {
 }
 
 impl RequestSlot {
-    /// Makes an attempt, and schedules the next one in case it gets no answer.
-    fn send(&mut self, attempt: Attempt, router: &Router, ctx: &mut ProcessContext<'_>) {
-        // Any shard can serve a read of reference tables, so a silent one is replaced by the next.
-        if attempt == Attempt::Broadcast
-            && matches!(self.call.request, ShardRequest::Run { any_shard: true, .. })
-        {
-            let call = Rc::make_mut(&mut self.call);
-            call.shard = ShardId((call.shard.0 + 1) % call.context.settings.shards as u16);
-        }
+    /// Makes an attempt, and schedules the next one in case it gets no answer. The task gives up at
+    /// `deadline`.
+    fn send(
+        &mut self,
+        attempt: Attempt,
+        deadline: Option<Time>,
+        router: &mut Router,
+        ctx: &mut ProcessContext<'_>,
+    ) {
         let already_sent = self.sent_to.len();
         match attempt {
             Attempt::Leader => self.sent_to.extend(router.presumed_leader(self.call.shard)),
@@ -118,29 +134,95 @@ impl RequestSlot {
             }
             Attempt::Hedge => {
                 self.sent_to.extend(router.nearby_replica(ctx.id, &self.call, /* rank */ 1));
+                self.hedge_won.get_or_insert(false);
             }
-            Attempt::Broadcast => self.sent_to.extend(router.candidates(self.call.shard)),
+            Attempt::Broadcast => {
+                self.fail_over();
+                self.sent_to.extend(router.candidates(self.call.shard));
+            }
+            Attempt::Retransmit => self.retransmit(router, ctx.now),
         }
+        if attempt != Attempt::Retransmit {
+            self.was_broadcast = attempt == Attempt::Broadcast;
+            self.awaited_copy = match self.sent_to[already_sent..] {
+                [only] => Some(SentCopy { to: only.node, at: ctx.now }),
+                _ => None,
+            };
+        }
+        // A transaction that has begun must be able to end, so only new work can expire.
+        let admission = match deadline {
+            _ if !self.call.is_new_work => Admission::default(),
+            Some(deadline) => Admission::NEW_WORK.within(deadline.since(ctx.now)),
+            None => Admission::NEW_WORK,
+        };
         for Replica { group, node } in &self.sent_to[already_sent..] {
-            ctx.send(*node, Message::Shard(*group, Rc::clone(&self.call)));
+            ctx.send_with(*node, Message::Shard(*group, Rc::clone(&self.call)), admission);
         }
-        self.was_broadcast = attempt == Attempt::Broadcast;
-        if attempt == Attempt::Hedge {
-            self.hedge_won.get_or_insert(false);
-        }
-        let mut timeout = router.config.retransmit_timeout();
-        if matches!(self.call.request, ShardRequest::AwaitLock(_)) {
-            timeout = timeout.scaled(LOCK_WAIT_PERCENT);
-        } else if self.call.context.is_background() {
-            timeout = timeout.scaled(JOB_REQUEST_PERCENT);
-        }
-        // Only the first attempt of a follower read is hedged. Otherwise, silence means broadcast.
+        // Only the first attempt of a follower read is hedged.
         self.next = Some(match router.hedge_delay() {
             Some(delay) if attempt == Attempt::Nearest => {
                 NextAttempt { attempt: Attempt::Hedge, due_at: ctx.now + delay }
             }
-            _ => NextAttempt { attempt: Attempt::Broadcast, due_at: ctx.now + timeout },
+            _ => NextAttempt {
+                attempt: Attempt::Retransmit,
+                due_at: ctx.now + self.check_interval(router),
+            },
         });
+    }
+
+    /// How often an unanswered request is examined. This is the shortest timeout, whatever has been
+    /// measured, so that a busy period does not delay the discovery of a new leader.
+    fn check_interval(&self, router: &Router) -> Duration {
+        let percent = match self.call.request {
+            ShardRequest::AwaitLock(_) => LOCK_WAIT_PERCENT,
+            _ if self.call.context.is_background() => JOB_REQUEST_PERCENT,
+            _ => 100,
+        };
+        router.config.retransmit_timeout().scaled(percent)
+    }
+
+    /// Adds the recipients of another copy to `sent_to`. There may be none.
+    fn retransmit(&mut self, router: &mut Router, now: Time) {
+        let is_at_nearest = self.call.is_stale_read() && self.rejections == 0;
+        let expected = if is_at_nearest {
+            self.sent_to.first().copied()
+        } else {
+            router.presumed_leader(self.call.shard)
+        };
+        let last_check = now - self.check_interval(router);
+        let recipients: Vec<Replica> = match expected {
+            Some(replica) if router.has_replied_since(replica, last_check) => Vec::from([replica]),
+            _ => {
+                self.fail_over();
+                router.candidates(self.call.shard).collect()
+            }
+        };
+        let is_broadcast = recipients.len() != 1 || recipients.first().copied() != expected;
+        for replica in recipients {
+            let is_expected = Some(replica) == expected;
+            let may_be_queued = self.awaited_copy.is_some_and(|SentCopy { to, at }| {
+                to == replica.node && !router.retransmission.is_overdue(to, at, now)
+            });
+            // The shard answers a lock wait when it is repeated, so that copy is no guess.
+            let is_poll = is_expected && matches!(self.call.request, ShardRequest::AwaitLock(_));
+            if is_poll
+                || (!may_be_queued && router.retransmission.try_retransmit(replica.node, now))
+            {
+                self.sent_to.push(replica);
+                self.was_broadcast = is_broadcast;
+                if is_expected {
+                    self.awaited_copy = Some(SentCopy { to: replica.node, at: now });
+                }
+            }
+        }
+    }
+
+    /// Any shard can serve a read of reference tables, so a silent one is replaced by the next.
+    fn fail_over(&mut self) {
+        if matches!(self.call.request, ShardRequest::Run { any_shard: true, .. }) {
+            let call = Rc::make_mut(&mut self.call);
+            call.shard = ShardId((call.shard.0 + 1) % call.context.settings.shards as u16);
+        }
     }
 
     /// Schedules another attempt after a rejection: at once the first time, then ever later.
@@ -155,11 +237,21 @@ impl RequestSlot {
     }
 }
 
+/// What a task tells the round that it starts.
+#[derive(Clone, Copy)]
+pub(super) struct RoundTerms {
+    pub(super) id: CallId,
+    /// The time at which the task gives up, if the shards are to know it.
+    pub(super) deadline: Option<Time>,
+    /// See [`ShardCall::is_new_work`].
+    pub(super) is_new_work: bool,
+}
+
 impl PendingRound {
     /// Sends a round, except for its requests to `skipped` shards. `stages` has the plan stage of
     /// each request, if the round belongs to a query.
     pub(super) fn start(
-        id: CallId,
+        RoundTerms { id, deadline, is_new_work }: RoundTerms,
         round: Round,
         stages: &[usize],
         skipped: &[Peer],
@@ -174,6 +266,8 @@ impl PendingRound {
                 shard,
                 context: Rc::clone(&context),
                 size: request.size(),
+                time_limit: deadline.map(|deadline| deadline.since(ctx.now)),
+                is_new_work,
                 request,
             });
             let attempt = if call.is_stale_read() { Attempt::Nearest } else { Attempt::Leader };
@@ -187,11 +281,12 @@ impl PendingRound {
                 hedge_won: None,
                 sent_to: Vec::new(),
                 next: None,
+                awaited_copy: None,
                 was_broadcast: false,
                 rejections: 0,
             };
             if !skipped.contains(&Peer::Shard(shard)) {
-                slot.send(attempt, router, ctx);
+                slot.send(attempt, deadline, router, ctx);
             }
             slot
         };
@@ -201,7 +296,7 @@ impl PendingRound {
             let call = router.calls.open(id, round.metadata.into(), round.sent_after);
             metadata_call = Some(AwaitedMetadata::queue(call, router, ctx.now));
         }
-        Self { started_at: ctx.now, slots, metadata_call, metadata_replies: Vec::new() }
+        Self { started_at: ctx.now, deadline, slots, metadata_call, metadata_replies: Vec::new() }
     }
 
     /// The time of the next retransmission; `None` if the round is complete.
@@ -215,7 +310,7 @@ impl PendingRound {
     pub(super) fn retransmit(&mut self, router: &mut Router, ctx: &mut ProcessContext<'_>) {
         for slot in &mut self.slots {
             if let Some(next) = slot.next.filter(|next| next.due_at <= ctx.now) {
-                slot.send(next.attempt, router, ctx);
+                slot.send(next.attempt, self.deadline, router, ctx);
             }
         }
         if let Some(awaited) =
@@ -240,6 +335,20 @@ impl PendingRound {
     ) {
         let latency = ctx.now.since(self.started_at);
         let Some(slot) = self.unanswered(reply.id) else { return };
+        // The time of a lock wait or of a job's page says nothing about the next request.
+        let is_ordinary = !matches!(slot.call.request, ShardRequest::AwaitLock(_))
+            && !slot.call.context.is_background();
+        let copy_count = slot.sent_to.iter().filter(|replica| replica.node == from).count();
+        if let Some(SentCopy { to, at }) = slot.awaited_copy
+            && is_ordinary
+            && to == from
+            && copy_count == 1
+        {
+            router.retransmission.on_round_trip(from, ctx.now.since(at));
+            if slot.call.is_new_work {
+                router.retransmission.on_dequeued(from, at, ctx.now);
+            }
+        }
         // Any replica answers a follower read, and a read of reference tables may have changed its
         // shard since it was sent. Only the other replies reveal a shard's leader.
         if slot.call.is_stale_read() {
@@ -261,11 +370,16 @@ impl PendingRound {
     pub(super) fn on_not_leader(
         &mut self,
         id: CallId,
+        from: NodeId,
         leader: Option<NodeId>,
         router: &mut Router,
         ctx: &ProcessContext<'_>,
     ) {
-        let Some(slot) = self.unanswered(id).filter(|slot| !slot.was_broadcast) else { return };
+        let Some(slot) = self.unanswered(id) else { return };
+        slot.awaited_copy.take_if(|copy| copy.to == from);
+        if slot.was_broadcast {
+            return;
+        }
         if let Some((rejecter, leader)) = slot.sent_to.last().zip(leader) {
             router.set_leader(slot.call.shard, rejecter.group, leader);
         }

@@ -16,6 +16,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
+use shardlab_runtime::client::RetransmissionPolicy;
 use shardlab_runtime::metric::Histogram;
 use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
 use shardlab_sql::metadata::{Caller, MetadataRequest};
@@ -37,6 +38,9 @@ pub(super) struct Router {
     /// The group that last served each shard. The configuration runs ahead of a migration.
     holders: BTreeMap<ShardId, GroupId>,
     leaders: BTreeMap<GroupId, NodeId>,
+    /// When each replica last served a request, even one for which nobody waited any more.
+    last_replies: BTreeMap<Replica, Time>,
+    pub(super) retransmission: RetransmissionPolicy,
     /// `None` if unknown, in which case calls go to all controllers.
     controller_leader: Option<NodeId>,
     pub(super) calls: Calls,
@@ -49,7 +53,7 @@ pub(super) struct Router {
 }
 
 /// A recipient of shard calls. One node can host replicas of several groups.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Replica {
     pub(super) group: GroupId,
     pub(super) node: NodeId,
@@ -63,7 +67,7 @@ struct SentBatch {
 }
 
 impl Router {
-    pub(super) fn new(config: &Rc<ClusterConfig>, caller: Caller) -> Self {
+    pub(super) fn new(config: &Rc<ClusterConfig>, caller: Caller, gateway: NodeId) -> Self {
         let configuration = Rc::clone(&config.layout.initial_config);
         Self {
             config: Rc::clone(config),
@@ -75,6 +79,8 @@ impl Router {
             configuration,
             holders: BTreeMap::new(),
             leaders: BTreeMap::new(),
+            last_replies: BTreeMap::new(),
+            retransmission: config.retransmission_policy(gateway),
             controller_leader: None,
             calls: Calls::new(caller),
             queued_metadata: Vec::new(),
@@ -106,6 +112,14 @@ impl Router {
         self.leaders.insert(group, leader);
     }
 
+    pub(super) fn note_reply(&mut self, group: GroupId, node: NodeId, now: Time) {
+        self.last_replies.insert(Replica { group, node }, now);
+    }
+
+    pub(super) fn has_replied_since(&self, replica: Replica, time: Time) -> bool {
+        self.last_replies.get(&replica).is_some_and(|at| *at > time)
+    }
+
     /// The last known leader of the shard's holder, or else its first replica.
     pub(super) fn presumed_leader(&self, shard: ShardId) -> Option<Replica> {
         let group = self.holder(shard)?;
@@ -125,11 +139,24 @@ impl Router {
         let mut nodes = self.replicas.get(&group)?.to_vec();
         let rotation = (call.id.task + u64::from(call.shard.0)) % nodes.len() as u64;
         nodes.rotate_left(rotation as usize);
-        nodes.sort_by_key(|node| {
-            let link = GatewayLink { gateway, node: *node };
-            self.config.distances.get(&link).unwrap_or(&self.config.round_trip)
-        });
+        nodes.sort_by_key(|node| self.distance(gateway, *node));
         Some(Replica { group, node: *nodes.get(rank)? })
+    }
+
+    /// The round trip to a storage node. One that has joined later is taken to be as far away as
+    /// the initial nodes of its region, or to be nearest if it is the first in the gateway's region.
+    fn distance(&self, gateway: NodeId, node: NodeId) -> Duration {
+        let ClusterConfig { distances, geography, layout, round_trip, .. } = &*self.config;
+        let stated = |node| distances.get(&GatewayLink { gateway, node }).copied();
+        let by_region = || {
+            let region = Some(geography.locate(node, &self.configuration)?);
+            let mut initial_nodes = layout.storage_nodes.iter().copied();
+            match initial_nodes.find(|other| geography.region_of(*other) == region) {
+                Some(neighbor) => stated(neighbor),
+                None => (geography.region_of(gateway) == region).then_some(Duration::ZERO),
+            }
+        };
+        stated(node).or_else(by_region).unwrap_or(*round_trip)
     }
 
     /// Every replica that may serve the shard: those of its presumed holder and of its owner.
@@ -153,6 +180,14 @@ impl Router {
         }
     }
 
+    /// How long a metadata call may go unanswered. Batching is the budget of these calls, since
+    /// their copies share at most `MAX_BATCHES_IN_FLIGHT` messages in this time.
+    pub(super) fn metadata_timeout(&self) -> Duration {
+        let timeouts =
+            self.config.layout.controllers.iter().map(|node| self.retransmission.timeout(*node));
+        timeouts.max().unwrap_or_default()
+    }
+
     pub(super) fn forget_controller_leader(&mut self) {
         self.controller_leader = None;
     }
@@ -168,8 +203,8 @@ impl Router {
             self.send_metadata(&job_calls.into(), ctx);
         }
         let Some(first) = self.queued_metadata.first() else { return };
-        self.batches
-            .retain(|batch| ctx.now.since(batch.sent_at) < self.config.retransmit_timeout());
+        let timeout = self.metadata_timeout();
+        self.batches.retain(|batch| ctx.now.since(batch.sent_at) < timeout);
         if self.batches.len() < MAX_BATCHES_IN_FLIGHT {
             self.batches.push(SentBatch { first_call: first.id, sent_at: ctx.now });
             let calls = core::mem::take(&mut self.queued_metadata).into();
@@ -186,13 +221,15 @@ impl Router {
         }
     }
 
-    pub(super) fn on_metadata_replies(&mut self, from: NodeId, batch: &MetadataReplies) {
+    pub(super) fn on_metadata_replies(&mut self, from: NodeId, batch: &MetadataReplies, now: Time) {
         self.controller_leader = Some(from);
         for call in &batch.calls {
             self.calls.on_answered(call.id);
         }
         if let Some(first) = batch.calls.first() {
-            self.batches.retain(|sent| sent.first_call != first.id);
+            for sent in self.batches.extract_if(.., |sent| sent.first_call == first.id) {
+                self.retransmission.on_round_trip(from, now.since(sent.sent_at));
+            }
         }
         if batch.configuration.epoch > self.configuration.epoch {
             self.configuration = Rc::clone(&batch.configuration);

@@ -14,7 +14,7 @@
 use super::Gateway;
 use super::admission::{self, Decision};
 use super::job_waits::LeaseWait;
-use super::round::{LOCK_WAIT_PERCENT, PendingRound};
+use super::round::{LOCK_WAIT_PERCENT, PendingRound, RoundTerms};
 use super::router::Router;
 use crate::bugs::Bug;
 use crate::cost::StatementCost;
@@ -200,10 +200,8 @@ impl Gateway {
 
         // The step has been computed, but takes effect only when its CPU time has passed.
         let rows = received_rows + task.job.take_rows_processed();
-        let is_negligible = self
-            .work
-            .charge(rows, Priority::low_if(task.job.progress().is_some()), task.id.task, ctx)
-            .is_some();
+        let priority = Priority::low_if(task.job.progress().is_some());
+        let is_negligible = self.work.charge(rows, priority, task.id.task, ctx).is_some();
         if is_negligible {
             return self.perform(task, step, ctx);
         }
@@ -356,8 +354,16 @@ impl Gateway {
         }
         LeaseWait::update(&mut task.lease_wait, &round, ctx.now);
         task.id.round += 1;
+        // A transaction holds locks from its first command on, and so goes before those that wait.
+        let has_sent_commands = round.context.seq as usize
+            > round.shards.iter().filter(|routed| !routed.request.is_read()).count();
+        let is_for_client =
+            matches!(&task.origin, Origin::Client(request) if !request.is_background);
+        let is_new_work = is_for_client && !has_sent_commands && task.job.progress().is_none();
+        let limits = task.origin.statement().and_then(|request| request.limits.as_deref());
+        let deadline = limits.is_none_or(|limits| limits.retry.is_none()).then_some(task.deadline);
         let round = PendingRound::start(
-            task.id,
+            RoundTerms { id: task.id, deadline, is_new_work },
             round,
             &task.job.request_stages(),
             &task.skipped,

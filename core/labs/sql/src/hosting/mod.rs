@@ -14,7 +14,9 @@ use crate::{Message, Process, SqlEvent, Timer};
 impl RunsParts for Process {
     fn perform(effect: PartEffect, ctx: &mut ProcessContext<'_>) {
         match effect {
-            PartEffect::Send { to, part, message } => ctx.send(to, Message::Part(part, message)),
+            PartEffect::Send { to, part, message, admission } => {
+                ctx.send_with(to, Message::Part(part, message), admission);
+            }
             PartEffect::Announce { to, deployments } => ctx.send(to, Message::Deploy(deployments)),
             PartEffect::SetTimer { part, token, after } => {
                 ctx.set_timer(Timer::Part(part, token), after);

@@ -221,6 +221,10 @@ impl<'w> ClusterState<'w> {
     /// state takes exactly one version, so an earlier state can be found by counting back.
     fn index_state(&self, table: &Table, version: u32) -> Option<&'static str> {
         let latest = new_index_state(table)?;
+        if latest == IndexState::Abandoned {
+            // The state from which the job has fallen back is no longer known.
+            return (version == table.version.number).then(|| index_state_name(latest));
+        }
         let mut past_states = [IndexState::Validating, IndexState::WriteOnly]
             .into_iter()
             .chain((!self.skips_delete_only()).then_some(IndexState::DeleteOnly))
@@ -332,6 +336,7 @@ fn new_index_state(table: &Table) -> Option<IndexState> {
 
 pub(super) fn index_state_name(state: IndexState) -> &'static str {
     match state {
+        IndexState::Abandoned => "abandoned",
         IndexState::DeleteOnly => "delete-only",
         IndexState::WriteOnly => "write-only",
         IndexState::Validating => "validating",

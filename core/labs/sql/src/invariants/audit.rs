@@ -199,7 +199,8 @@ fn has_version(store: &ShardStore, table: &Table) -> bool {
         let (known, latest) = (&stored.version, &table.version);
         let may_lag =
             latest.oldest_route == latest.number && known.oldest_plan == latest.oldest_plan;
-        stored.created_at == table.created_at && (known.number == latest.number || may_lag)
+        let expected = latest.number - u32::from(latest.is_catalog_only);
+        stored.created_at == table.created_at && (known.number == expected || may_lag)
     })
 }
 

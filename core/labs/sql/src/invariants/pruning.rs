@@ -166,7 +166,14 @@ impl Checkers {
         self.logs.expire(cutoff, &is_over, commits);
         self.row_locks.expire(&is_over, commits);
         self.refused_writes.expire(&is_over, commits);
-        self.results.expire(cutoff, &is_over, commits);
+        // A commit that is in flight to a shard that is down holds up the replays after it. They are
+        // checked as at the end of a run, or a longer run would lose a violation that a shorter one
+        // finds.
+        self.results.save_required_snapshots(commits);
+        if self.results.has_replay_before(cutoff) {
+            let settled = self.settle(state, cluster);
+            self.results.expire(cutoff, &is_over, &settled.commits);
+        }
         self.prepared.expire(&is_over);
         self.progress.expire(&is_over, state);
 

@@ -64,6 +64,7 @@ fn workload_requests(event: &TrafficEvent) -> RequestCounts {
             RequestCounts { arrived: 1, ..none }
         }
         TrafficEvent::Shed { .. } => RequestCounts { arrived: 1, failed: 1, shed: 1, ..none },
+        TrafficEvent::Expired => RequestCounts { failed: 1, shed: 1, ..none },
         TrafficEvent::Ended { outcome, .. } => match outcome {
             // A rollback that the client chose is an answer, and no sign of overload.
             Outcome::Committed | Outcome::RolledBack => RequestCounts { completed: 1, ..none },

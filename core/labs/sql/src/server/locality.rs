@@ -77,7 +77,8 @@ pub(super) fn follow_load(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) 
         let total: u64 = counts.values().sum();
         let threshold = MIN_REQUESTS.max((2 * total).div_ceil(3));
         if let Some((region, _)) = counts.into_iter().find(|(_, count)| *count >= threshold)
-            && server.handler.config.geography.region_of(ctx.id) != Some(region)
+            && server.handler.config.geography.locate(ctx.id, server.latest_config())
+                != Some(region)
             && server.leader_term(group).is_some()
         {
             relocate(server, group, shard, region, ctx);
@@ -97,7 +98,7 @@ fn relocate(
     ctx: &mut ProcessContext<'_>,
 ) {
     let (geography, configuration) = (&server.handler.config.geography, server.latest_config());
-    let is_there = |node: &NodeId| geography.region_of(*node) == Some(region);
+    let is_there = |node: &NodeId| geography.locate(*node, configuration) == Some(region);
     let replica_there = server.machines(group).iter().copied().find(is_there);
     match (replica_there, shard) {
         // The region dominates the group's total, and has a replica that can lead.

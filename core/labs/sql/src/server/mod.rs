@@ -26,7 +26,7 @@ use crate::bugs::Bug;
 use crate::config::ClusterConfig;
 use crate::machine::{Durable, ProcessContext};
 use crate::message::MetadataCall;
-use crate::service::{GroupState, LogOutput, SqlService};
+use crate::service::{GroupState, LogOutput, SqlService, copy_step};
 use crate::{Message, Process, Request, SqlEvent, Timer};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -37,10 +37,15 @@ use shardlab_raft::{EntryId, Role, Term};
 use shardlab_runtime::client::NodeEvent;
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::build::ServerConfig;
+use shardlab_sharding::catch_up::{MAX_CHUNK_BYTES, is_cutover_due};
+use shardlab_sharding::chunk::MigrationChunk;
 use shardlab_sharding::configuration::CONTROLLER;
 use shardlab_sharding::message::ShardingEvent;
+use shardlab_sharding::server::Cutover;
 use shardlab_sharding::server::ProposalError;
+use shardlab_sharding::store::OutgoingShard;
 use shardlab_sharding::{Handler, Server};
+use shardlab_sql::shard::{ShardStore, TransferCursor};
 
 /// The leader lease as a percentage of the minimum election timeout. The rest absorbs clock drift.
 const LEASE_PERCENT: u32 = 50;
@@ -127,7 +132,7 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
             }
             Message::Cancel(id) => server.handler.requests.cancel(from, id),
             Message::Work { id, .. } | Message::RequestWork { id, .. } => {
-                server.handler.requests.resume_work(id, ctx);
+                shard::resume_work(server, id, ctx);
             }
             Message::Metadata(calls) => controller::on_calls(server, from, calls, ctx),
             Message::MetadataReplies(replies) => {
@@ -204,6 +209,24 @@ impl Handler for SqlHandler {
             memory.on_commit(&applied.effects.changes);
         }
         shard::on_applied(server, applied, pending, ctx);
+    }
+
+    fn cutover(&self, shard: &ShardStore, cursor: &TransferCursor, target_ready: bool) -> Cutover {
+        let is_due = target_ready
+            && is_cutover_due::<SqlService>(shard, cursor)
+            && !shard.has_large_open_work(cursor, MAX_CHUNK_BYTES);
+        if is_due { Cutover::Ready } else { Cutover::NotReady }
+    }
+
+    fn next_chunk(
+        &self,
+        outgoing: &OutgoingShard<SqlService>,
+        cursor: &TransferCursor,
+        source_stopped: bool,
+        max_bytes: u64,
+    ) -> Option<MigrationChunk<SqlService>> {
+        let step = copy_step(&outgoing.data, cursor, source_stopped, max_bytes)?;
+        Some(MigrationChunk::new(outgoing, cursor, step))
     }
 
     fn on_proposal_failed(

@@ -35,8 +35,12 @@ use shardlab_sql::txn::Timestamp;
 /// A parked request is dropped after this many ticks. Its gateway retransmits if it still waits.
 const MAX_PARKED_TICKS: u64 = 20;
 
-/// The number of query results that are kept to answer retransmissions.
-const MAX_RECENT_READS: usize = 256;
+/// The number of query results, and of commands, that are remembered for their retransmissions.
+const MAX_RECENT_CALLS: usize = 256;
+/// With more calls than this in progress, a node counts as busy.
+const MAX_UNPAID_CALLS: usize = 8;
+/// Cheaper commands cannot keep a node busy for long, however many it admits at once.
+const MIN_PREPAID_COST: Duration = Duration::micros(500);
 /// Results also expire, since a node that has lost its leadership would never replace them.
 const READ_RETENTION: Duration = Duration::seconds(30);
 
@@ -52,12 +56,25 @@ struct CallKey {
 struct AddressedReply {
     gateway: NodeId,
     reply: Rc<ShardReply>,
+    /// For a read, the time at which its gateway has given up, and the rest of the work is dropped.
+    /// A command has already taken effect, and must be paid for in full.
+    expires_at: Option<Time>,
 }
 
 impl AddressedReply {
     fn key(&self) -> CallKey {
         CallKey { gateway: self.gateway, id: self.reply.id }
     }
+}
+
+/// Something that waits for its CPU time to pass.
+#[derive(Clone, Debug)]
+enum Held {
+    Reply(AddressedReply),
+    /// A command that pays before it is proposed (see `must_prepay`).
+    Call(PendingCall),
+    /// The work of applying another node's proposal, which has no reply.
+    Nothing,
 }
 
 /// A query result that is kept to answer retransmissions.
@@ -86,11 +103,18 @@ pub struct PendingCall {
     /// Whether this node was a follower when the call arrived, for the metrics.
     is_follower: bool,
     received_at: Time,
+    /// The request's fixed cost and its `prepaid_rows` have been charged already.
+    is_prepaid: bool,
     /// `None` until the call's rows have been looked up in a limited memory.
     pub(super) memory_hit: Option<bool>,
 }
 
 impl PendingCall {
+    /// The rows that a command can pay for in advance: those that it carries, and at least one.
+    fn prepaid_rows(&self) -> u64 {
+        self.call.size.rows.max(1)
+    }
+
     fn key(&self) -> CallKey {
         CallKey { gateway: self.from, id: self.call.id }
     }
@@ -108,11 +132,12 @@ pub(super) struct Requests {
     /// The latest query results. An overloaded node has retransmissions in its queue, and would
     /// collapse if it executed them again.
     recent_reads: VecDeque<RecentRead>,
+    /// The latest commands that were answered. The shard recognizes a copy of one, and so the copy
+    /// must not be charged for rows that it does not touch.
+    recent_commands: VecDeque<CallKey>,
     /// The one-phase commits in the Raft log, for which reads may have to wait.
     committing: BTreeMap<CallKey, ProposedCommit>,
-    /// Replies that wait for their CPU time. Applying another node's proposal takes time too, but
-    /// has no reply.
-    work: WorkQueue<Option<AddressedReply>>,
+    work: WorkQueue<Held>,
     time_per_request: Duration,
 }
 
@@ -123,6 +148,7 @@ impl Requests {
             unanswered: BTreeSet::new(),
             parked: Vec::new(),
             recent_reads: VecDeque::new(),
+            recent_commands: VecDeque::new(),
             committing: BTreeMap::new(),
             work: WorkQueue::new(),
             time_per_request,
@@ -143,13 +169,42 @@ impl Requests {
     pub(super) fn cancel(&mut self, gateway: NodeId, id: CallId) {
         let key = CallKey { gateway, id };
         self.unanswered.remove(&key);
-        self.work.cancel(|held| held.as_ref().is_some_and(|held| held.key() == key));
+        self.work.cancel(|held| matches!(held, Held::Reply(reply) if reply.key() == key));
     }
 
-    pub(super) fn resume_work(&mut self, id: u64, ctx: &mut ProcessContext<'_>) {
-        if let Some(ready) = self.work.resume(id, ctx).flatten() {
-            self.answer(ready.key(), Message::ShardReply(ready.reply), ctx);
+    /// Continues the work `id`, and sends its reply at the end. Returns a call that has now paid.
+    fn resume_work(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<PendingCall> {
+        let has_expired = |held: &Held| matches!(held, Held::Reply(AddressedReply { expires_at: Some(at), .. }) if ctx.now > *at);
+        if let Some(Held::Reply(expired)) = self.work.remove_if(id, has_expired) {
+            // A copy of the request must not get the result without the work.
+            self.unanswered.remove(&expired.key());
+            self.recent_reads.retain(|read| read.key != expired.key());
+            return None;
         }
+        match self.work.resume(id, ctx)? {
+            Held::Reply(ready) => self.answer(ready.key(), Message::ShardReply(ready.reply), ctx),
+            Held::Call(pending) => return Some(pending),
+            Held::Nothing => {}
+        }
+        None
+    }
+
+    /// Whether a new command must pay for its CPU time before it enters the log.
+    ///
+    /// A command normally pays after it has been applied, when its rows are known. The CPU is idle
+    /// while the log is written, so an overloaded node would admit its whole queue in that moment,
+    /// and then finish all of those commands too late. Paying first admits them one by one.
+    fn must_prepay(&self, pending: &PendingCall, entry_cost: Duration) -> bool {
+        let call = &pending.call;
+        let cost =
+            self.time_per_request + Duration(pending.prepaid_rows().saturating_mul(entry_cost.0));
+        call.is_new_work
+            && !call.request.is_read()
+            && executes_statement(call)
+            && !pending.is_follower
+            && cost >= MIN_PREPAID_COST
+            && self.unanswered.len() > self.parked.len() + MAX_UNPAID_CALLS
+            && !self.recent_commands.contains(&pending.key())
     }
 
     /// Sends a response once the CPU time for its rows has passed.
@@ -169,9 +224,19 @@ impl Requests {
             is_from_follower: pending.is_follower,
             memory_hit: pending.memory_hit,
         });
-        let addressed = AddressedReply { gateway: pending.from, reply };
+        let is_read = pending.call.request.is_read();
+        if !is_read && ctx.entry_cost + self.time_per_request > Duration::ZERO {
+            if self.recent_commands.contains(&pending.key()) {
+                return self.answer(pending.key(), Message::ShardReply(reply), ctx);
+            }
+            self.recent_commands.truncate(MAX_RECENT_CALLS - 1);
+            self.recent_commands.push_front(pending.key());
+        }
+        let time_limit = pending.call.time_limit.filter(|_| is_read);
+        let expires_at = time_limit.map(|limit| pending.received_at + limit);
+        let addressed = AddressedReply { gateway: pending.from, reply, expires_at };
         if matches!(pending.call.request, ShardRequest::Run { .. }) {
-            self.recent_reads.truncate(MAX_RECENT_READS - 1);
+            self.recent_reads.truncate(MAX_RECENT_CALLS - 1);
             let reply = Rc::clone(&addressed.reply);
             self.recent_reads.push_front(RecentRead {
                 key: pending.key(),
@@ -179,20 +244,17 @@ impl Requests {
                 reply,
             });
         }
-        let rows = pending.call.size.rows + rows_scanned;
-        if self.time_per_request > Duration::ZERO && executes_statement(&pending.call) {
-            let id = self.work.hold_request(self.time_per_request, rows, Some(addressed));
-            return self.resume_work(id, ctx);
+        let paid_rows = if pending.is_prepaid { pending.prepaid_rows() } else { 0 };
+        let rows = (pending.call.size.rows + rows_scanned).saturating_sub(paid_rows);
+        let owes_request_time = !pending.is_prepaid && executes_statement(&pending.call);
+        if self.time_per_request > Duration::ZERO && owes_request_time {
+            let id = self.work.hold_request(self.time_per_request, rows, Held::Reply(addressed));
+            self.resume_work(id, ctx);
+            return;
         }
-        if let Some(ready) = self
-            .work
-            .charge(
-                rows,
-                Priority::low_if(pending.call.context.is_background()),
-                Some(addressed),
-                ctx,
-            )
-            .flatten()
+        let priority = Priority::low_if(pending.call.context.is_background());
+        if let Some(Held::Reply(ready)) =
+            self.work.charge(rows, priority, Held::Reply(addressed), ctx)
         {
             self.answer(pending.key(), Message::ShardReply(ready.reply), ctx);
         }
@@ -236,6 +298,7 @@ pub(super) fn on_call(
         term,
         is_follower: term.is_none(),
         received_at: ctx.now,
+        is_prepaid: false,
         memory_hit: None,
     };
     let is_new = server.handler.requests.unanswered.insert(pending.key());
@@ -249,7 +312,20 @@ pub(super) fn on_call(
         let message = Message::ShardReply(Rc::clone(&earlier.reply));
         return requests.answer(key, message, ctx);
     }
+    if requests.must_prepay(&pending, ctx.entry_cost) {
+        let rows = pending.prepaid_rows();
+        let id = requests.work.hold_request(requests.time_per_request, rows, Held::Call(pending));
+        return resume_work(server, id, ctx);
+    }
     accept(server, pending, ctx);
+}
+
+/// Handles the end of a slice of CPU time.
+pub(super) fn resume_work(server: &mut SqlServer, id: u64, ctx: &mut ProcessContext<'_>) {
+    if let Some(pending) = server.handler.requests.resume_work(id, ctx) {
+        let term = server.leader_term(pending.group);
+        accept(server, PendingCall { term, is_prepaid: true, ..pending }, ctx);
+    }
 }
 
 /// Handles a copy of a call that is still unanswered. The copy is ignored, unless the call waits
@@ -437,7 +513,7 @@ pub(super) fn on_applied(
             drop(requests.work.charge(
                 applied.effects.rows_processed,
                 Priority::low_if(applied.call.context.is_background()),
-                None,
+                Held::Nothing,
                 ctx,
             ));
         }

@@ -1,7 +1,9 @@
 //! Regression scenarios for the availability, scalability and accounting of the cluster.
 
+use std::path::Path;
+
 use shardlab_runtime::session::Session;
-use shardlab_testkit::{assert_holds, run_strict};
+use shardlab_testkit::{assert_holds, files, run_headless, run_strict, scale};
 
 use crate::LABS;
 
@@ -19,6 +21,15 @@ pub(crate) fn check(scenario: &str) -> Session {
     assert_holds(&session);
     assert_eq!(session.runtime_warnings(), [], "{scenario}");
     session
+}
+
+/// Each file in `tests/regressions` explains the defect that it once showed.
+#[test]
+fn regression_scenarios_meet_their_expectations() {
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/regressions");
+    scale::par_map(&files::scenarios(&directory), |case| {
+        assert_holds(&run_headless(LABS, &case.text));
+    });
 }
 
 #[test]

@@ -84,7 +84,9 @@ pub(crate) fn attempts(session: &Session) -> Vec<Attempt> {
                 latency: *latency,
                 outcome: outcome.clone(),
             }),
-            TrafficEvent::Shed { .. } => panic!("a request was shed in\n{}", session.text()),
+            TrafficEvent::Shed { .. } | TrafficEvent::Expired => {
+                panic!("a request was shed in\n{}", session.text())
+            }
             _ => {}
         }
     }

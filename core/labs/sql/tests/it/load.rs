@@ -197,9 +197,7 @@ end      6s"#;
     assert_near(charts[0].capacity.unwrap() as u64, 40, 2);
     let view = load_view(&session, 0).unwrap();
     let queue = busiest_machine(&view).queue.as_ref().unwrap();
-    // Only the 16 attempts of the last 200 ms have yet to time out. The queue also holds the
-    // controller's replies to n1's polls, of which 10 arrive for every 80 attempts.
-    let poll_replies = (queue.abandoned + 16) / 8;
+    // Only the 16 attempts of the last 200 ms have yet to time out.
     assert!(queue.abandoned > 40, "{}", queue.abandoned);
-    assert_near(queue.length - queue.abandoned, 16 + poll_replies, 4);
+    assert_near(queue.length - queue.abandoned, 16, 4);
 }

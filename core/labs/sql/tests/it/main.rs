@@ -36,6 +36,7 @@ mod late_messages;
 mod lifecycle;
 mod limits;
 mod load;
+mod meeting_features;
 mod metrics;
 mod part_combinations;
 mod part_ddl;

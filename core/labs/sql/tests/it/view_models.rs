@@ -272,7 +272,9 @@ fn a_retransmitted_statement_counts_as_one_query() {
         r#"sql 1 shard
 at 100ms ann: run "create table t (id int)"
 at 2s crash n1
+at 2090ms partition clients | gateway
 at 2100ms ann: run "select * from t"
+at 2110ms heal
 end 3s"#,
     );
     let events = shardlab_testkit::events(&session);

@@ -187,7 +187,8 @@ handle! {
 }
 
 impl InvariantRef {
-    pub(crate) fn client(invariant: ClientInvariant) -> Self {
+    /// Wraps an invariant that the runtime defines for several labs.
+    pub(crate) fn shared(invariant: impl DynInvariant) -> Self {
         Self(Rc::new(invariant))
     }
 }

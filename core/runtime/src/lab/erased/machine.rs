@@ -106,7 +106,9 @@ impl Machine for Process {
 #[inline]
 fn erase_effect<L: Lab>(effect: Effect<L>) -> Effect<Process> {
     match effect {
-        Effect::Send { to, message } => Effect::Send { to, message: Message::new::<L>(message) },
+        Effect::Send { to, message, admission } => {
+            Effect::Send { to, message: Message::new::<L>(message), admission }
+        }
         Effect::SetTimer { timer, after } => {
             Effect::SetTimer { timer: Timer::new::<L>(timer), after }
         }

@@ -3,8 +3,8 @@
 //! For example, a `crash` of n2 from 1s to 3s becomes `crash n2` and `restart n2`. The schedule
 //! then records that n2 is down until 3s, so a `pause` of n2 at 2s yields no commands.
 
-use super::disk_history::DiskProperty;
 use super::link_history::{LinkProperty, LinkSetting, NO_SLOWDOWN};
+use super::node_history::NodeProperty;
 use super::schedule::{Fault, FaultEnd, FaultSchedule};
 use super::targets::NemesisTargets;
 use super::{DurationRange, FaultKind};
@@ -72,6 +72,8 @@ pub(super) fn add_leader_fault(fault: Fault, schedule: &mut FaultSchedule, rng: 
         | FaultKind::Members
         | FaultKind::Join
         | FaultKind::Leave
+        | FaultKind::Burst
+        | FaultKind::SlowNode
         | FaultKind::Mix => return false,
     };
     if is_partition {
@@ -117,6 +119,18 @@ pub(super) fn add_fault(
         FaultKind::Duplicate => add_message_fault(fault, LinkProperty::Duplication, schedule, rng),
         FaultKind::Reorder => add_message_fault(fault, LinkProperty::Reordering, schedule, rng),
         FaultKind::Slow => add_slowdown(fault, node, schedule, rng),
+        FaultKind::SlowNode => {
+            schedule.push(at, format!("node {node} slow {}x", rng.between(2, 20)));
+            schedule.end_node_fault(end, node, NodeProperty::Slowdown);
+            schedule.nodes[node_index].slow_until = FaultEnd::at(end);
+        }
+        FaultKind::Burst => {
+            for burst in targets.load_history.bursts(at, end) {
+                schedule.push(at, burst.begin);
+                schedule.push(end, burst.end);
+            }
+            schedule.burst_until = FaultEnd::at(end);
+        }
         FaultKind::Replay => add_replay(fault, &targets.nodes, schedule, rng),
         FaultKind::Skew | FaultKind::Jump => add_clock_fault(fault, targets, schedule, rng),
         FaultKind::Transfer => schedule.push(at, format!("transfer leader to {node}")),
@@ -144,7 +158,7 @@ fn add_full_disk(fault: Fault, targets: &NemesisTargets, schedule: &mut FaultSch
     let Fault { at, end, node_index, .. } = fault;
     let node = &targets.nodes[node_index];
     schedule.push(at, format!("disk {node} full"));
-    schedule.end_disk_fault(end, node, DiskProperty::Capacity);
+    schedule.end_node_fault(end, node, NodeProperty::Capacity);
     schedule.push(end, format!("restart {node}"));
     schedule.nodes[node_index].down_until = FaultEnd::at(end);
 }
@@ -159,7 +173,7 @@ fn add_lying_disk(
     let node = &targets.nodes[node_index];
     let lag = random_duration(rng, DURABILITY_LAG);
     schedule.push(at, format!("disk {node} lie {}ms", lag.0 / 1_000));
-    schedule.end_disk_fault(end, node, DiskProperty::DurabilityLag);
+    schedule.end_node_fault(end, node, NodeProperty::DurabilityLag);
     // The last write becomes durable `lag` after the fault ends.
     schedule.nodes[node_index].unsynced_until = FaultEnd::at(end + lag + SYNC_MARGIN);
     schedule.nodes[node_index].down_until = FaultEnd::at(end);

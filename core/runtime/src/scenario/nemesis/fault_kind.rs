@@ -43,12 +43,16 @@ pub enum FaultKind {
     Members,
     /// Makes a node compact its log.
     Snapshot,
+    /// Multiplies the offered load.
+    Burst,
+    /// Slows a node's CPU and disk.
+    SlowNode,
 }
 
 impl FaultKind {
     /// `Mix` draws a random number for each candidate in this order, so a different order would
     /// change the schedule that a seed yields.
-    pub(super) const ALL: [Self; 24] = [
+    pub(super) const ALL: [Self; 26] = [
         Self::Crash,
         Self::Blackout,
         Self::Pause,
@@ -73,6 +77,8 @@ impl FaultKind {
         Self::Transfer,
         Self::Members,
         Self::Snapshot,
+        Self::Burst,
+        Self::SlowNode,
     ];
 
     pub(super) fn from_keyword(keyword: &str) -> Option<Self> {
@@ -106,6 +112,8 @@ impl FaultKind {
             Self::Transfer => "transfer",
             Self::Members => "members",
             Self::Snapshot => "snapshot",
+            Self::Burst => "burst",
+            Self::SlowNode => "slow-node",
         }
     }
 

@@ -18,7 +18,6 @@ use super::link_history::{LinkFault, LinkHistory, RunOrder, round_to_millis};
 use super::schedule::{Action, Fault, FaultSchedule, TimedCommand};
 use super::targets::NemesisTargets;
 use super::{FaultKind, NemesisSpec, parse_generated};
-use crate::lab::Registry;
 use crate::scenario::ast::{Command, Scenario};
 use alloc::collections::VecDeque;
 use alloc::format;
@@ -133,9 +132,9 @@ impl FaultPlan {
     }
 
     /// Takes one step of `stream`, and returns the commands to execute, if any.
-    pub(crate) fn step(&self, stream: &mut FaultStream, labs: Registry) -> Vec<Command> {
+    pub(crate) fn step(&self, stream: &mut FaultStream, scenario: &Scenario) -> Vec<Command> {
         let generated = stream.step(&self.targets, &self.link_history);
-        generated.iter().filter_map(|command| parse_generated(labs, &command.text)).collect()
+        generated.iter().filter_map(|command| parse_generated(scenario, &command.text)).collect()
     }
 
     /// Removes the commands up to `until` from the plan. They are sorted by nemesis, then by time.
@@ -208,8 +207,8 @@ impl FaultStream {
         };
         let texts = match action {
             Action::Run(text) => Vec::from([text]),
-            Action::EndDiskFault { node, property } => {
-                targets.disk_history.recovery_commands(&node, property, round_to_millis(at))
+            Action::EndNodeFault { node, property } => {
+                targets.node_history.recovery_commands(&node, property, round_to_millis(at))
             }
             Action::EndLinkFault(setting) => {
                 let unfinished = self.queue.iter().filter_map(QueuedAction::ended_link_fault);

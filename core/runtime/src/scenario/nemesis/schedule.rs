@@ -17,8 +17,8 @@
 //! durable.
 
 use super::FaultKind;
-use super::disk_history::DiskProperty;
 use super::link_history::LinkSetting;
+use super::node_history::NodeProperty;
 use super::targets::NemesisTargets;
 use alloc::format;
 use alloc::string::String;
@@ -55,8 +55,8 @@ pub(super) enum Action {
     Run(String),
     /// Ends a link fault. The text depends on later faults, so it is written when it is due.
     EndLinkFault(LinkSetting),
-    /// Ends a disk fault. An edit during the fault can change the text, so it too is written late.
-    EndDiskFault { node: String, property: DiskProperty },
+    /// Ends a disk fault or a slowdown. An edit during the fault can change the text, so it too is written late.
+    EndNodeFault { node: String, property: NodeProperty },
 }
 
 /// The time at which the latest fault of some kind ends, if there has been one.
@@ -88,6 +88,7 @@ pub(super) struct NodeFaults {
     disk_lost_until: FaultEnd,
     /// The disk may hold acknowledged writes that are not durable.
     pub(super) unsynced_until: FaultEnd,
+    pub(super) slow_until: FaultEnd,
 }
 
 impl NodeFaults {
@@ -114,6 +115,7 @@ pub(super) struct FaultSchedule {
     pub(super) link_fault_until: FaultEnd,
     /// End of message loss alone.
     pub(super) lossy_until: FaultEnd,
+    pub(super) burst_until: FaultEnd,
     /// Nodes that have joined and not left.
     pub(super) added_nodes: Vec<String>,
     pub(super) join_count: usize,
@@ -131,6 +133,7 @@ impl FaultSchedule {
             partitioned_until: FaultEnd::default(),
             link_fault_until: FaultEnd::default(),
             lossy_until: FaultEnd::default(),
+            burst_until: FaultEnd::default(),
             added_nodes: Vec::new(),
             join_count: 0,
             min_members: targets.numbered_nodes().len(),
@@ -142,8 +145,8 @@ impl FaultSchedule {
         self.commands.push(TimedCommand { at, action: Action::Run(text) });
     }
 
-    pub(super) fn end_disk_fault(&mut self, at: Time, node: &str, property: DiskProperty) {
-        let action = Action::EndDiskFault { node: String::from(node), property };
+    pub(super) fn end_node_fault(&mut self, at: Time, node: &str, property: NodeProperty) {
+        let action = Action::EndNodeFault { node: String::from(node), property };
         self.commands.push(TimedCommand { at, action });
     }
 
@@ -178,6 +181,8 @@ impl FaultSchedule {
                 !self.link_fault_until.is_after(at)
             }
             FaultKind::Replay => has_peer,
+            FaultKind::Burst => !self.burst_until.is_after(at),
+            FaultKind::SlowNode => !victim.slow_until.is_after(at),
             // A named server, such as a coordinator, is not a member of the consensus group.
             FaultKind::Transfer | FaultKind::Campaign | FaultKind::Snapshot => {
                 node_index < targets.numbered_nodes().len()

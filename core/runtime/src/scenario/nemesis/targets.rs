@@ -11,7 +11,8 @@
 //!
 //! A *named server* is a node other than `n1`, `n2` and so on, such as a controller.
 
-use super::disk_history::DiskHistory;
+use super::load_history::LoadHistory;
+use super::node_history::NodeHistory;
 use super::{FaultKind, NemesisSpec};
 use crate::client::OpKind;
 use crate::lab::WallClockUse;
@@ -43,7 +44,8 @@ pub(super) struct NemesisTargets {
     pub(super) uses_wall_clock: bool,
     /// Some statement or nemesis can crash a node.
     pub(super) any_node_may_crash: bool,
-    pub(super) disk_history: DiskHistory,
+    pub(super) node_history: NodeHistory,
+    pub(super) load_history: LoadHistory,
 }
 
 impl NemesisTargets {
@@ -81,7 +83,8 @@ impl NemesisTargets {
                 .any(|lab| lab.key_value().acks_without_down_replicas),
             uses_wall_clock,
             any_node_may_crash: may_crash(scenario),
-            disk_history: DiskHistory::new(scenario),
+            node_history: NodeHistory::new(scenario),
+            load_history: LoadHistory::new(scenario),
             nodes,
         }
     }
@@ -95,6 +98,7 @@ impl NemesisTargets {
     pub(super) fn supports(&self, fault: FaultKind) -> bool {
         match fault {
             FaultKind::Join | FaultKind::Leave => self.supports_join,
+            FaultKind::Burst => self.load_history.has_rates(),
             _ => !fault.is_lab_specific() || self.lab_faults.contains(&fault),
         }
     }

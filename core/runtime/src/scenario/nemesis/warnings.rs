@@ -86,6 +86,9 @@ impl NemesisTargets {
             FaultKind::Transfer | FaultKind::Members if is_single_node && self.supports(fault) => {
                 Some("a single-node cluster has no other members")
             }
+            FaultKind::Burst if !self.supports(fault) => {
+                Some("no load has a rate, such as `100/s`, that it could multiply")
+            }
             FaultKind::Leave if !self.supports_join => Some("cluster membership is fixed"),
             FaultKind::Leave if !includes(FaultKind::Join) && !includes(FaultKind::Mix) => {
                 Some("it only removes nodes added by the `join` fault, which is not enabled")

@@ -86,6 +86,7 @@ impl ResolvedInvariant {
             Some(ErasedCheckInput {
                 monitor,
                 metrics,
+                latency: source.latencies.get(*index),
                 world,
                 nodes,
                 cluster_index,

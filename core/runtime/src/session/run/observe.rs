@@ -285,6 +285,7 @@ impl Run {
             MetricSource {
                 metrics,
                 monitors,
+                latencies: &self.time_series.clusters,
                 nodes,
                 world,
                 scenario: &script.scenario,
@@ -306,6 +307,7 @@ impl Run {
                 MetricSource {
                     metrics,
                     monitors,
+                    latencies: &self.time_series.clusters,
                     nodes,
                     world,
                     scenario: &script.scenario,

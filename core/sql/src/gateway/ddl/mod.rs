@@ -83,8 +83,8 @@ impl SessionContext<'_> {
             Statement::CreateIndex(create) => self.create_index(create),
             Statement::Type(statement) => self.plan_type_statement(statement, inputs),
             Statement::CreateView(create) => self.create_view(create).map(Edit::replying),
-            Statement::CreateFeed { name, table } => {
-                self.create_feed(name, table).map(Edit::replying)
+            Statement::CreateFeed { name, table, omission } => {
+                self.create_feed(name, table, *omission).map(Edit::replying)
             }
             Statement::Reshard(action) => self.plan_reshard(action),
             _ => self.edit_schema(statement, inputs),

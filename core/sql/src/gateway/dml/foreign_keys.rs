@@ -15,11 +15,13 @@
 use super::generated_sql::{column, expr, ident, key_predicate, select_for_key_share, update};
 use super::write::{RowChanges, WriteCommand};
 use crate::gateway::SessionContext;
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_sql_query::catalog::{ChildKey, ForeignKeyConstraint, Table};
 use shardlab_sql_query::executor::KeyInterner;
+use shardlab_sql_query::storage::row_id;
 use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_syntax::ast::{CaseArm, Expr, ExprKind, FunctionCall};
 use shardlab_sql_syntax::statement::{Assignment, Delete, ReferentialAction, Statement};
@@ -299,10 +301,16 @@ impl Link<'_> {
 
     /// The check that the keys newly written to the child table have parents.
     fn after_child_write(&self, change: &RowChanges) -> Vec<ForeignKeyAction> {
-        // A key that the old rows also had has been checked already.
-        let old_keys = distinct_keys(change.before_update.iter(), &self.key.columns).set;
-        let mut keys = distinct_keys(change.inserted.iter(), &self.key.columns).list;
-        keys.retain(|key| old_keys.find(key).is_none());
+        // A row that keeps its key needs no check, because a concurrent DELETE of the parent finds
+        // its old version. That DELETE would miss a row that takes over another row's key.
+        let keeps_key = |(old, new): &(&Row, &Row)| {
+            self.key.columns.iter().all(|position| old[*position] == new[*position])
+        };
+        let updates = change.before_update.iter().zip(&change.after_update);
+        let unchanged: BTreeSet<i64> =
+            updates.filter(keeps_key).map(|(_, new)| row_id(new)).collect();
+        let new_children = change.inserted.iter().filter(|row| !unchanged.contains(&row_id(row)));
+        let mut keys = distinct_keys(new_children, &self.key.columns).list;
         convert_to_parent_keys(&mut keys, self.child, self.parent, self.key, self.dialect);
         if keys.is_empty() {
             return Vec::new();

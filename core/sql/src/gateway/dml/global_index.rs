@@ -113,7 +113,10 @@ impl Gateway {
         changes: &RowChanges,
         writes: &mut WriteSet,
     ) {
-        for index in table.indexes.iter().filter(|index| index.scope == IndexScope::Global) {
+        let is_maintained = |index: &&Index| {
+            index.scope == IndexScope::Global && index.state != IndexState::Abandoned
+        };
+        for index in table.indexes.iter().filter(is_maintained) {
             let Some(index_table) = &index.backing_table else { continue };
             // The row ID need not be last: DELETE ... USING appends the joined columns after it.
             let entry = |row: &Row| {

@@ -25,6 +25,7 @@
 mod barriers;
 mod control;
 mod difference;
+mod feeds;
 mod online;
 mod operations;
 mod plan;
@@ -48,9 +49,11 @@ use crate::metadata::{
 };
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
+use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_syntax::statement::{JobCommand, ReshardAction, Statement};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
@@ -74,6 +77,9 @@ pub(crate) struct JobRunner {
     pub(super) progress: JobProgress,
     pub(super) step: Step,
     barriers: barriers::Barriers,
+    /// The tables that a rewrite has turned out to need, and that its next step holds from the
+    /// start.
+    further_inputs: BTreeSet<TableId>,
     /// The time to rest before the next page, because of the throttle.
     pause: Option<Duration>,
     /// The number of steps that have failed since `checkpoint` last saved progress. Steps that were
@@ -260,7 +266,8 @@ impl JobRunner {
 
     fn plan_statement(&self, cx: &mut SessionContext<'_>, inputs: &EditInputs) -> SqlResult<Plan> {
         let statement = self.job.statement.as_ref().ok_or_else(protocol_error)?;
-        let plan = Plan::of_statement(cx, statement, inputs)?;
+        let mut plan = Plan::of_statement(cx, statement, inputs)?;
+        self.further_inputs.iter().for_each(|table| plan.hold_for_reading(*table));
         // A temporary relation belongs to the session that asked for it, which a resumed job has
         // lost. Nobody could use the relation, drop it or reuse its name.
         if self.job.resumptions > 0 && cx.session.temporaries.contains(&cx.txn_id()) {

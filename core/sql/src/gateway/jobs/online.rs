@@ -14,8 +14,13 @@
 //!
 //! Other constraints store nothing, and so need only the last two states. For example,
 //! `ADD CHECK (n > 0)` first makes new writes obey the check. It then waits for the transactions
-//! that may have written n = 0 before, and only then reads the table. If it finds a violation, one
-//! more version removes the check again.
+//! that may have written n = 0 before, and only then reads the table. If it finds a violation, the job
+//! rolls back.
+//!
+//! A rollback takes two versions. Operators cancel a job because it is stuck on a dead shard or an
+//! idle transaction, so the first version waits for neither. It only changes the catalog, to make
+//! writes ignore all that the job has added. That is safe beside any earlier version, because nobody
+//! will rely on those indexes and constraints. The second version removes them from the shards.
 //!
 //! An ALTER TABLE that also changes something else does so in its last version (see `provisional`).
 
@@ -51,7 +56,12 @@ pub(super) struct OnlineChange {
 }
 
 impl OnlineChange {
-    /// Whether plans for the previous version remain valid. They do unless this is a rollback,
+    /// Whether the transition begins a rollback, and so involves no shard.
+    pub(super) fn abandons_job(&self) -> bool {
+        self.next_phase == JobPhase::RollingBack
+    }
+
+    /// Whether plans for the previous version remain valid. They do unless this ends a rollback,
     /// which removes an index to which they may write, or the columns may change.
     pub(super) fn keeps_plans(&self) -> bool {
         !self.completes_statement
@@ -155,11 +165,23 @@ fn set_index_states(table: &mut Table, state: IndexState) {
         .for_each(|index| index.state = state);
 }
 
-/// Removes all that an unfinished job has added to the table.
-pub(super) fn roll_back(table: &mut Table) {
+/// Makes writes ignore all that an unfinished job has added to the table.
+fn abandon(table: &mut Table) {
     let added = core::mem::take(&mut table.version.unvalidated).names;
     table.checks.retain(|check| !added.contains(&check.name));
     table.foreign_keys.retain(|key| !added.contains(&key.name));
+    set_index_states(table, IndexState::Abandoned);
+}
+
+/// Whether an unfinished job has added anything that writes must obey or maintain.
+fn burdens_writes(table: &Table) -> bool {
+    table.version.unvalidated != ConstraintSet::default()
+        || unfinished_indexes(table).any(|index| index.state != IndexState::Abandoned)
+}
+
+/// Removes all that an unfinished job has added to the table.
+pub(super) fn roll_back(table: &mut Table) {
+    abandon(table);
     table.indexes.retain(|index| index.state.is_public());
     for partition in Rc::make_mut(&mut table.partitions).partitions.values_mut() {
         partition.indexes.retain(|name| table.indexes.iter().any(|index| index.name == *name));
@@ -177,6 +199,10 @@ impl JobRunner {
         let base = Rc::clone(&cx.gateway.committed_catalog);
         let mut table = Table::clone(self.table(&base)?);
         let next_phase = match (&self.progress.error, self.progress.phase) {
+            (Some(_), _) if burdens_writes(&table) => {
+                abandon(&mut table);
+                JobPhase::RollingBack
+            }
             (Some(error), _) => {
                 roll_back(&mut table);
                 failed_phase(error)
@@ -220,11 +246,14 @@ impl JobRunner {
         cx: &mut SessionContext<'_>,
         plan: &Plan,
     ) -> SqlResult<JobState> {
+        let change = plan.online.as_ref().ok_or_else(protocol_error)?;
+        if change.abandons_job() {
+            return Ok(self.publish(cx, plan, change.next_phase));
+        }
         if let Some(wait) = self.retire_old_versions(cx, plan) {
             return Ok(wait);
         }
-        let (table, change) =
-            (self.table(&plan.base)?, plan.online.as_ref().ok_or_else(protocol_error)?);
+        let table = self.table(&plan.base)?;
         match self.progress.phase {
             JobPhase::WriteOnly => {
                 self.progress.phase = JobPhase::Backfill;

@@ -8,6 +8,7 @@
 //! Only the shards that store a table, before or after the change, get operations for it. A split
 //! or merge narrows this further, to the shards that give or receive keys.
 
+use super::online::OnlineChange;
 use super::plan::{Plan, TableChange};
 use crate::gateway::resharding::plan::Movement;
 use crate::gateway::state::{RoutedRequest, ShardRequests};
@@ -44,6 +45,9 @@ fn expire_history(movement: &Movement, relocation: &Relocation, shard: usize) ->
 impl Operations {
     pub(super) fn of(plan: &Plan, job: JobId) -> Self {
         let mut operations = Self { by_shard: vec![VecDeque::new(); plan.shard_count()] };
+        if plan.online.as_ref().is_some_and(OnlineChange::abandons_job) {
+            return operations;
+        }
         plan.changes.iter().for_each(|change| operations.remove_old(plan, change));
         for change in &plan.changes {
             let Some(table) = &change.new else { continue };
@@ -144,17 +148,10 @@ impl Operations {
                 .for_each(|shard| rows_by_shard[shard].push(Rc::clone(row)));
         }
         for shard in table.stored_on(shard_count) {
-            let mut pages: Vec<&[Row]> =
-                rows_by_shard[shard].chunks(super::scan::MAX_PAGE_ROWS as usize).collect();
             // An empty page tells the checkers that the table is rewritten, even if it has no rows.
-            if pages.is_empty() {
-                pages.push(&[]);
-            }
-            self.by_shard[shard].extend(
-                pages
-                    .into_iter()
-                    .map(|page| SchemaOp::Load { table: table.name.clone(), rows: page.to_vec() }),
-            );
+            let pages = super::scan::paginate(core::mem::take(&mut rows_by_shard[shard]));
+            let load = |rows| SchemaOp::Load { table: table.name.clone(), rows };
+            self.by_shard[shard].extend(pages.into_iter().map(load));
         }
     }
 

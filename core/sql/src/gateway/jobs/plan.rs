@@ -8,7 +8,7 @@
 
 use super::difference::{Difference, is_same};
 use super::online::{self, OnlineChange};
-use super::provisional;
+use super::{feeds, provisional};
 use crate::gateway::SessionContext;
 use crate::gateway::ddl::{Edit, EditInputs};
 use crate::gateway::dml::global_index::global_index_table;
@@ -43,8 +43,9 @@ pub(crate) struct Plan {
     /// Set if the change is one of the states of an online job.
     pub(super) online: Option<OnlineChange>,
     pub(super) hold: Option<Hold>,
-    /// The objects that a later step will change. The job locks them from the start.
-    later_objects: BTreeSet<SchemaObject>,
+    /// The objects that the job locks although this change leaves them alone: those that a later
+    /// step will change, and the tables that a rewrite reads.
+    further_locks: BTreeSet<SchemaObject>,
 }
 
 /// The definitions of one table before and after a change. At least one exists.
@@ -60,14 +61,12 @@ impl TableChange {
     pub(super) fn displaces_rows(&self) -> bool {
         let Some(old) = &self.old else { return false };
         let Some(new) = &self.new else { return true };
-        let first_partition =
-            |table: &Table| table.time_partitions.map(|partitions| partitions.start);
         let mut global_indexes = old.indexes.iter().filter(|index| index.backing_table.is_some());
         // Removing even an empty partition counts, because an older snapshot may see rows in it.
         let loses_partition = new.partitions.partitions.len() < old.partitions.partitions.len();
         old.name != new.name
             || loses_partition
-            || first_partition(old) != first_partition(new)
+            || old.first_time_partition() != new.first_time_partition()
             || global_indexes.any(|index| {
                 new.indexes.iter().any(|next| next.id == index.id && next.name != index.name)
             })
@@ -121,6 +120,8 @@ fn check_schema_size(catalog: &Catalog) -> SqlResult<()> {
 enum Succession {
     /// Statements that were planned with either version can run side by side.
     KeepsPlans,
+    /// Like `KeepsPlans`, but no shard is told.
+    CatalogOnly,
     /// A split, a merge or a new rule for the same shard key. The shards that give or receive keys
     /// reject older plans. The others are not told of the new version, and accept plans for either.
     MovesKeys,
@@ -135,8 +136,9 @@ fn assign_version(table: &mut Table, succession: Succession, layout: &Layout) {
     let version = &mut table.version;
     version.number += 1;
     version.published_at = Timestamp::ZERO;
+    version.is_catalog_only = succession == Succession::CatalogOnly;
     match succession {
-        Succession::KeepsPlans => {}
+        Succession::KeepsPlans | Succession::CatalogOnly => {}
         Succession::MovesKeys => version.oldest_route = version.number,
         Succession::KeepsRows | Succession::KeepsNothing => version.oldest_plan = version.number,
     }
@@ -184,11 +186,11 @@ impl Plan {
         let mut catalog = Catalog::clone(&base);
         let mut edit = apply_statement(cx, statement, inputs, &mut catalog)?;
         let mut is_online = online::only_adds_constraints(statement);
-        let mut later_objects = BTreeSet::new();
+        let mut further_locks = BTreeSet::new();
         if let Some(table) = provisional::first_version(cx, statement, &edit, &catalog) {
             let parents = new_parents(&catalog, cx.txn_id());
             let last = Self::new(Rc::clone(&base), catalog, Edit::default(), None, &parents);
-            later_objects = last.locks().objects;
+            further_locks = last.locks().objects;
             catalog = Catalog::clone(&base);
             catalog.tables.insert(table.name.clone(), Rc::new(table));
             // The provisional constraints are validated in place of the statement's own.
@@ -199,8 +201,14 @@ impl Plan {
         let mut affected = new_parents(&catalog, cx.txn_id());
         affected.extend(online.iter().flat_map(|change| change.tables(&catalog)));
         let mut plan = Self::new(base, catalog, edit, online, &affected);
-        plan.later_objects = later_objects;
+        plan.further_locks = further_locks;
         plan.hold = plan.required_hold(statement, &affected);
+        if plan.online.is_none() {
+            for table in plan.edit.unread.clone() {
+                plan.hold_for_reading(table.created_at);
+            }
+        }
+        feeds::check_readers_miss_nothing(&plan, inputs)?;
         Ok(plan)
     }
 
@@ -240,6 +248,8 @@ impl Plan {
                 // Rebuilt asynchronous indexes get new feeds, without the changes to the old rows.
                 catalog.feeds.retain(|_, feed| !feed.is_for_index || feed.table != table.name);
                 Succession::KeepsNothing
+            } else if online.as_ref().is_some_and(OnlineChange::abandons_job) {
+                Succession::CatalogOnly
             } else if online.as_ref().is_some_and(OnlineChange::keeps_plans) {
                 Succession::KeepsPlans
             } else if edit.movement.as_ref().is_some_and(|movement| !movement.rekeyed.contains(&id))
@@ -267,7 +277,7 @@ impl Plan {
             edit,
             online,
             hold: None,
-            later_objects: BTreeSet::new(),
+            further_locks: BTreeSet::new(),
         }
     }
 
@@ -285,16 +295,28 @@ impl Plan {
             });
         }
         let is_held = |change: &&TableChange| {
-            let is_read = self.edit.unread.iter().any(|table| table.created_at == change.id);
             let is_validated_against = self.edit.lacks_inputs() && new_parents.contains(&change.id);
             // Uncommitted rows may hold the labels of an enum type that is being altered.
             let is_retyped = matches!(statement, Statement::Type(_));
-            change.old.is_some()
-                && (is_read || is_validated_against || is_retyped || change.displaces_rows())
+            change.old.is_some() && (is_validated_against || is_retyped || change.displaces_rows())
         };
         let tables: Vec<TableId> =
             self.changes.iter().filter(is_held).map(|change| change.id).collect();
         (self.online.is_none() && !tables.is_empty()).then(|| Hold { tables, ..Hold::default() })
+    }
+
+    /// Holds a table that a rewrite reads, and locks it against other jobs. Without the lock, two
+    /// rewrites could each hold a table that the other must read, and start over for ever.
+    pub(super) fn hold_for_reading(&mut self, id: TableId) {
+        let Some(table) = self.base.table_by_id(id) else { return };
+        self.further_locks.insert(SchemaObject::Named(table.name.clone()));
+        if !self.holds(id) {
+            self.hold.get_or_insert_default().tables.push(id);
+        }
+    }
+
+    pub(super) fn holds(&self, table: TableId) -> bool {
+        self.hold.as_ref().is_some_and(|hold| hold.tables.contains(&table))
     }
 
     /// The number of shards after the change.
@@ -309,11 +331,22 @@ impl Plan {
     /// Whether the work that a step has done for `earlier`, with these inputs, also serves this
     /// plan.
     pub(super) fn can_replace(&self, earlier: &Self, inputs: &EditInputs) -> bool {
+        let is_unchanged =
+            |id: &TableId| self.base.table_by_id(*id) == earlier.base.table_by_id(*id);
+        // A feed that has been created meanwhile may forbid the rewrite (see `feeds`).
+        let has_new_feed = |id: &TableId| {
+            let table = self.base.table_by_id(*id);
+            self.base.feeds.iter().any(|(name, feed)| {
+                table.is_some_and(|table| table.name == feed.table)
+                    && earlier
+                        .base
+                        .feeds
+                        .get(name)
+                        .is_none_or(|old| old.created_at != feed.created_at)
+            })
+        };
         self.difference == earlier.difference
-            && inputs
-                .tables
-                .keys()
-                .all(|id| self.base.table_by_id(*id) == earlier.base.table_by_id(*id))
+            && inputs.tables.keys().all(|id| is_unchanged(id) && !has_new_feed(id))
     }
 
     fn tables(&self) -> impl Iterator<Item = &Rc<Table>> {
@@ -326,16 +359,8 @@ impl Plan {
             names.push(&table.name);
             names.extend(table.indexes.iter().map(|index| &index.name));
         }
-        // A rewrite also locks the tables that it reads. Otherwise two rewrites could each hold a
-        // table that the other must read, and both would start over for ever. The parents of
-        // foreign keys are locked in advance, because the planner asks for a parent's rows only
-        // after it has the child's, when the hold is already in place.
-        for table in self.edit.unread.iter().filter(|_| self.online.is_none()) {
-            names.push(&table.name);
-            names.extend(table.foreign_keys.iter().map(|key| &key.referenced_table));
-        }
         let layout = self.edit.movement.is_some().then_some(SchemaObject::Layout);
-        let mut objects = self.later_objects.clone();
+        let mut objects = self.further_locks.clone();
         objects.extend(names.into_iter().cloned().map(SchemaObject::Named).chain(layout));
         JobLocks { objects, shard_count: self.shard_count() }
     }

@@ -6,9 +6,14 @@
 //! for as long as that takes, and no others. CREATE TABLE AS works in the same way, but has nothing
 //! to hold.
 //!
+//! **Invariant:** a rewrite reads only tables that it holds, or it could replace a row that a
+//! client has changed since. The planner may ask for a table only after it has seen the rows of
+//! another, as ATTACH PARTITION does for the parent. The job then starts over with a wider hold.
+//!
 //! All of this is one step. After a crash, the hold ends and the table is written to again, so the
 //! next gateway must start from the first row.
 
+use super::steps::StepEnd;
 use super::{Awaited, JobRunner, Plan};
 use crate::gateway::SessionContext;
 use crate::gateway::dml::plan::Continuation;
@@ -17,6 +22,7 @@ use crate::metadata::{JobPhase, ScanPurpose, StepRequest};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::storage::row_id;
+use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_syntax::ast::Query;
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::error::protocol_error;
@@ -50,6 +56,12 @@ impl JobRunner {
             let read = cx.plan_source_query(query, Continuation::FillTable)?;
             cx.check_scatter(&Statement::Query(Query::clone(query)))?;
             return Ok(read);
+        }
+        let needed = attempt.edit.unread.iter().map(|table| table.created_at);
+        let unheld: Vec<TableId> = needed.filter(|table| !plan.holds(*table)).collect();
+        if !unheld.is_empty() {
+            self.further_inputs.extend(unheld);
+            return Ok(self.repeat_step(cx, StepEnd::Saved));
         }
         if let Some(table) = attempt.edit.unread.first() {
             self.step.inputs.tables.insert(table.created_at, Vec::new());

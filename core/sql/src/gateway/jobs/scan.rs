@@ -21,7 +21,12 @@ use shardlab_sql_query::executor::report_progress;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlResult};
 
-pub(super) const MAX_PAGE_ROWS: u64 = 500;
+const MAX_PAGE_ROWS: u64 = 500;
+/// The rows of one round may all go to one shard, as one log entry. On a slow link, a larger entry
+/// would hold up the leader's heartbeats until its followers held an election.
+const MAX_ROUND_BYTES: u64 = 32 << 10;
+/// However many scans share a round, a page is not limited to less than this.
+const MIN_PAGE_BYTES: u64 = 4 << 10;
 const THROTTLED_ROUNDS_PER_SECOND: u64 = 10;
 
 /// The requests for the next page of one scan.
@@ -60,6 +65,21 @@ fn relocation_for(scan: &ScanProgress, plan: &Plan) -> Option<Rc<Relocation>> {
                 .map(Rc::new)
         }
     }
+}
+
+/// Divides rows that go to one shard into pages. There is always at least one.
+pub(super) fn paginate(rows: Vec<Row>) -> Vec<Vec<Row>> {
+    let (mut pages, mut page, mut bytes) = (Vec::new(), Vec::new(), 0);
+    for row in rows {
+        if page.len() as u64 == MAX_PAGE_ROWS || bytes >= MAX_ROUND_BYTES {
+            pages.push(core::mem::take(&mut page));
+            bytes = 0;
+        }
+        bytes += crate::shard::row_bytes(&row);
+        page.push(row);
+    }
+    pages.push(page);
+    pages
 }
 
 impl ScanProgress {
@@ -141,10 +161,11 @@ impl JobRunner {
             .filter_map(|(position, scan)| Some((position, scan, scan.next_row_id?)));
         let unfinished: Vec<_> = unfinished.take(budget as usize).collect();
         let max_rows = (budget / unfinished.len().max(1) as u64).min(MAX_PAGE_ROWS);
+        let max_bytes = (MAX_ROUND_BYTES / unfinished.len().max(1) as u64).max(MIN_PAGE_BYTES);
         let (mut requests, mut pages) = (Vec::new(), Vec::new());
         for (position, scan, from_row_id) in unfinished {
             let (page, relocation) = (
-                PageRange { table: scan.table.clone(), from_row_id, max_rows },
+                PageRange { table: scan.table.clone(), from_row_id, max_rows, max_bytes },
                 relocation_for(scan, plan),
             );
             let (first, builds_indexes) =

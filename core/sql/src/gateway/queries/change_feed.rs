@@ -38,6 +38,7 @@ use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
 use shardlab_sql_query::catalog::{Feed, RowLayout, Table};
 use shardlab_sql_syntax::ast::Ident;
+use shardlab_sql_syntax::statement::FeedOmission;
 use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Value, csv};
 
 /// The result columns of FETCH CHANGES.
@@ -201,10 +202,15 @@ fn change_fields(
 }
 
 impl SessionContext<'_> {
-    pub(crate) fn create_feed(&mut self, name: &Ident, table: &Ident) -> SqlResult<JobState> {
+    pub(crate) fn create_feed(
+        &mut self,
+        name: &Ident,
+        table: &Ident,
+        omission: Option<FeedOmission>,
+    ) -> SqlResult<JobState> {
         self.gateway.check_name_conflict(name, /* if_not_exists */ false)?;
         let table = self.resolve_table(table)?.name.clone();
-        let feed = Feed::new(table, self.txn_id(), /* is_for_index */ false);
+        let feed = Feed::new(table, self.txn_id(), omission);
         self.gateway.catalog.feeds.insert(name.text.clone(), feed);
         Ok(command_complete("CREATE CHANGEFEED"))
     }

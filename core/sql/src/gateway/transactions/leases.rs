@@ -5,12 +5,16 @@
 //! lease until it commits or aborts. For example, a transaction inserts into `orders` under version
 //! 4, and a job then publishes version 5. The next statement uses version 5, but the lease stays at
 //! 4, because the first row has still to be committed.
+//!
+//! A transaction that keeps its snapshot must not straddle a change that its client can see. If it
+//! debited `balance` before an ALTER TABLE replaced that column, and credited it afterwards, no
+//! serial order would give its result. It therefore fails with SQLSTATE 40001.
 
 use crate::gateway::connections::session::Session;
 use crate::gateway::state::ShardRequests;
 use crate::gateway::{Gateway, SessionContext};
 use crate::metadata::{Lease, ReportedLease};
-use crate::txn::{Rejection, TableUse};
+use crate::txn::{Rejection, TableUse, restart_error};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::{Catalog, Table};
@@ -40,11 +44,38 @@ impl SessionContext<'_> {
                 }
             });
         }
+        if self.session.txn.keeps_snapshot() && !tables.is_empty() {
+            self.check_same_definitions(&catalog)?;
+        }
         if self.session.txn.is_stale_read {
             self.fit_stale_snapshot(&tables)?;
         }
         let is_behind = catalog.version < self.gateway.committed_catalog.version;
         tables.into_iter().map(|table| self.lease(table, is_behind)).collect()
+    }
+
+    /// Fails if `catalog` visibly changes a table that an earlier statement has used. Views have no
+    /// leases that would tell who has used them, so replacing any of them counts too.
+    fn check_same_definitions(&mut self, catalog: &Rc<Catalog>) -> SqlResult<()> {
+        let txn = &mut self.session.txn;
+        if let Some(earlier) = &txn.last_catalog
+            && earlier.version != catalog.version
+            && txn.earlier_leases > 0
+        {
+            let has_changed = |lease: &Lease| {
+                let versions =
+                    catalog.table_by_id(lease.table).zip(earlier.table_by_id(lease.table));
+                versions.is_some_and(|(new, old)| new.differs_visibly_from(old))
+            };
+            let mut views = earlier.views.iter();
+            if txn.leases.iter().take(txn.earlier_leases).any(has_changed)
+                || views.any(|(name, old)| catalog.views.get(name).is_some_and(|new| new != old))
+            {
+                return Err(restart_error("the schema changed between two of its statements"));
+            }
+        }
+        txn.last_catalog = Some(Rc::clone(catalog));
+        Ok(())
     }
 
     /// Leases one table. `is_behind` says that the statement's catalog is no longer the latest.

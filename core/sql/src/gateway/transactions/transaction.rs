@@ -25,7 +25,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::Table;
+use shardlab_sql_query::catalog::{Catalog, Table};
 use shardlab_sql_syntax::statement::{IsolationLevel, TransactionModes};
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState};
@@ -76,6 +76,8 @@ pub(crate) struct Transaction {
     pub(crate) leases: SmallVec<Lease, 2>,
     /// The number of `leases` that statements before the running one have taken.
     pub(crate) earlier_leases: usize,
+    /// The catalog with which the transaction last used a table, if it keeps its snapshot.
+    pub(super) last_catalog: Option<Rc<Catalog>>,
     /// The rows that a READ COMMITTED recheck reads at their latest version (`dml::row_locks`).
     pub(crate) recheck_rows: Vec<RecheckRows>,
     /// Set while a statement with substatements is running.

@@ -19,11 +19,11 @@ fn adding_a_column_waits_for_earlier_users_and_converts_the_writes_of_later_ones
         "1 begin
         1 select value from test where id = 1 => 10
         2 alter table test add column n int default 7 => waits
-        3 begin isolation level repeatable read
+        3 begin
         3 insert into test values (4, 40, 'd')
         4 update test set value = 21 where id = 2
         1 commit => ok; 2: ok
-        3 select * from test where id in (2, 4) order by id => 2 20 b 7, 4 40 d 7
+        3 select * from test where id in (2, 4) order by id => 2 21 b 7, 4 40 d 7
         3 commit
         1 select sum(value), sum(n) from test => 101 28",
     );

@@ -10,7 +10,13 @@ fn assert_omits(example: &str, index: usize, words: &str) {
 
 #[test]
 fn a_fault_is_not_blamed_for_an_earlier_collapse() {
-    assert_omits("sql/sql-proxy-limits", 1, "Throughput fell");
+    let storm = "sql 1 shard, row 5ms, timeout 200ms\nretry driver, attempts 4\n\
+                 workload 80/s, from 500ms, 200 clients, \
+                 setup \"create table t (id int primary key); insert into t values (1)\", \
+                 \"select id from t where id = 1\"\n";
+    // The retries have stopped all work by 1.5 s.
+    let sentence = report(&run(storm, "at 2s crash gateway\nend 4s"), 0).sentence;
+    assert!(!sentence.contains("Throughput fell"), "{sentence}");
 }
 
 #[test]

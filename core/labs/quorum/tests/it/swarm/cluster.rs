@@ -114,6 +114,7 @@ impl SwarmRun {
         }
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {
+                coordinator_deadline: spec.coordinator_deadline(),
                 levels: shardlab_lab_quorum::replication::DefaultLevels::default(),
                 layout: layout.clone(),
                 lww: spec.lww,

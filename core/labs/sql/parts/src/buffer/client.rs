@@ -26,7 +26,9 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::machine::Admission;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::client::RetransmissionPolicy;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::{SqlError, SqlState};
 
@@ -41,6 +43,9 @@ struct Pending {
     call: Call,
     increment: Rc<Increment>,
     deadline: Time,
+    first_sent_at: Time,
+    /// The increment was sent more than once.
+    is_repeated: bool,
 }
 
 /// The latest request to drain the buffer, which covers the increments whose IDs are below `floor`.
@@ -88,6 +93,7 @@ pub(super) struct Client {
     next_id: u64,
     /// Keyed by the ID of the increment, which is also the token of its retransmission timer.
     pending: BTreeMap<u64, Pending>,
+    retransmission: RetransmissionPolicy,
     /// The columns that the flushes of acknowledged increments name.
     needed_columns: FlushColumns,
     drain: Option<Drain>,
@@ -103,8 +109,9 @@ fn unknown_outcome(message: &str) -> PartResult {
 }
 
 impl Client {
-    pub(super) fn new(spec: Rc<BufferSpec>, worker: NodeId, now: Time) -> Self {
-        let next_id = first_request_id(now);
+    pub(super) fn new(spec: Rc<BufferSpec>, worker: NodeId, cx: &PartContext<'_>) -> Self {
+        let next_id = first_request_id(cx.now());
+        let longest = cx.config.statement_timeout.scaled(/* percent */ 50);
         Self {
             spec,
             worker,
@@ -112,6 +119,11 @@ impl Client {
             first_id: next_id,
             next_id,
             pending: BTreeMap::new(),
+            retransmission: RetransmissionPolicy::new(
+                cx.node(),
+                cx.config.retransmit_timeout,
+                longest,
+            ),
             needed_columns: FlushColumns::default(),
             drain: None,
             drained_below: next_id,
@@ -179,15 +191,21 @@ impl Client {
 
     /// Sends or retransmits an increment, or gives up on it once its deadline has passed.
     fn transmit(&mut self, id: u64, cx: &mut PartContext<'_>) {
-        let Some(pending) = self.pending.get(&id) else { return };
-        if cx.now() >= pending.deadline {
-            return self.finish(id, unknown_outcome("the write buffer did not respond"), cx);
-        }
-        let increment = Rc::clone(&pending.increment);
         // The worker may forget the results of all increments before the oldest pending one.
         let floor = self.pending.keys().next().copied().unwrap_or(id);
-        cx.send(self.worker, Message::Add { increment, epoch: self.epoch, floor });
-        cx.set_timer(id, cx.config.retransmit_timeout);
+        let Some(pending) = self.pending.get_mut(&id) else { return };
+        let (now, time_left) = (cx.now(), pending.deadline.since(cx.now()));
+        if time_left == Duration::ZERO {
+            return self.finish(id, unknown_outcome("the write buffer did not respond"), cx);
+        }
+        let is_first = now == pending.first_sent_at;
+        if is_first || self.retransmission.try_retransmit(self.worker, now) {
+            pending.is_repeated |= !is_first;
+            let add =
+                Message::Add { increment: Rc::clone(&pending.increment), epoch: self.epoch, floor };
+            cx.send_with(self.worker, add, Admission::NEW_WORK.within(time_left));
+        }
+        cx.set_timer(id, self.retransmission.timeout(self.worker).min(time_left));
     }
 
     /// Answers the statement that waits for the increment `id`, unless it has been answered
@@ -236,15 +254,26 @@ impl Part for Client {
         // With `ack-after-flush`, the reply is not due until the batch's interval has passed.
         let wait = if self.spec.acks_after_flush { self.spec.interval } else { Duration::ZERO };
         let deadline = cx.now() + wait + cx.config.statement_timeout;
-        self.pending.insert(self.next_id, Pending { call, increment, deadline });
+        self.pending.insert(
+            self.next_id,
+            Pending { call, increment, deadline, first_sent_at: cx.now(), is_repeated: false },
+        );
         self.transmit(self.next_id, cx);
         self.next_id += 1;
         None
     }
 
     fn on_message(&mut self, _: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {
+        self.retransmission.on_answer(self.worker);
         match message.get::<Message>() {
-            Some(Message::Done { id, result }) => self.finish(*id, result.clone(), cx),
+            Some(Message::Done { id, result }) => {
+                if let Some(Pending { first_sent_at, is_repeated: false, .. }) =
+                    self.pending.get(id)
+                {
+                    self.retransmission.on_round_trip(self.worker, cx.now().since(*first_sent_at));
+                }
+                self.finish(*id, result.clone(), cx);
+            }
             Some(&Message::Drained { floor }) => self.drained_below = self.drained_below.max(floor),
             Some(&Message::Epoch(epoch)) if self.epoch.is_none_or(|known| epoch > known) => {
                 self.on_new_epoch(epoch, cx);

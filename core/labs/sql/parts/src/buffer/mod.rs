@@ -150,7 +150,7 @@ impl PartSpec for BufferSpec {
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {
         match cx.worker()? {
             node if node == cx.node() => Some(Box::new(worker::Worker::new(self, cx.now()))),
-            node if cx.is_client() => Some(Box::new(client::Client::new(self, node, cx.now()))),
+            node if cx.is_client() => Some(Box::new(client::Client::new(self, node, cx))),
             _ => None,
         }
     }

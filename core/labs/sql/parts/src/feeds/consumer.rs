@@ -226,6 +226,10 @@ impl Consumer {
 }
 
 impl Sink for Consumer {
+    fn omission(&self) -> &'static str {
+        "expiry"
+    }
+
     fn statements(&self, _: &Catalog, columns: &[Column], delta: &Delta) -> SqlResult<Vec<String>> {
         let columns = self.with_known_names(columns);
         Ok(self.statements.iter().filter_map(|sql| bind(sql, &columns, delta)).collect())

@@ -274,6 +274,10 @@ fn awaited_column<'c>(copy: &Table, columns: &'c [Column], delta: &Delta) -> Opt
 }
 
 impl Sink for Copier {
+    fn omission(&self) -> &'static str {
+        "rewrites"
+    }
+
     fn check(&self, catalog: &Catalog) -> SqlResult<()> {
         match catalog.table(&self.table).and_then(|copy| obstacle(&copy, catalog)) {
             Some(reason) => Err(SqlError::new(SqlState::FeatureNotSupported, reason)),

@@ -69,6 +69,9 @@ pub(super) trait Sink: Debug {
         Ok(())
     }
 
+    /// The keyword for the changes that the sink's feed may omit (see `FeedOmission`).
+    fn omission(&self) -> &'static str;
+
     /// Whether the backfill may present its rows in several deltas.
     fn accepts_chunks(&self, _catalog: &Catalog) -> bool {
         true
@@ -295,8 +298,9 @@ impl Pipeline {
     /// Queues the creation of the change feed and the cursor.
     fn plan_setup(&mut self) {
         let source = identifier(&self.subscription.source);
+        let (feed, omission) = (self.feed(), self.sink.omission());
         self.steps.extend([
-            Step::Create(format!("create changefeed {} for {source}", self.feed())),
+            Step::Create(format!("create changefeed {feed} for {source} omitting {omission}")),
             Step::Create(self.cursor_table.create()),
             Step::Execute(self.cursor_table.initialize()),
             Step::ReadCursor,

@@ -32,6 +32,9 @@ const MILLION: u64 = 1_000_000;
 pub struct Limits {
     pub pool: Option<pool::DeployedPool>,
     pub throttle: Option<throttle::Throttle>,
+    /// The retry policy, if there is one. Its driver does not pass its timeout on to the shards, so
+    /// they also execute the attempts that it has given up.
+    pub retry: Option<PartId>,
 }
 
 /// The contents of a throttle's bucket or of a retry budget, as a picture shows them.

@@ -54,22 +54,31 @@ impl ResultChecker {
         open.chain(committed).chain(self.undecided.keys().copied()).collect()
     }
 
-    /// Stops waiting for the replays from before `cutoff`, and checks them with what is known now.
-    /// A replay whose transaction may still commit goes on waiting.
-    pub(crate) fn expire(
-        &mut self,
-        cutoff: Time,
-        is_over: &impl Fn(TxnId) -> bool,
-        commits: &CommitChecker,
-    ) {
-        // Old acknowledgements are about to expire, so each open transaction saves the latest
-        // commit that its snapshot must include.
+    /// Old acknowledgements are about to expire, so each open transaction saves the latest commit
+    /// that its snapshot must include.
+    pub(crate) fn save_required_snapshots(&mut self, commits: &CommitChecker) {
         for session in self.sessions.values_mut() {
             if let Some(began_at) = session.began_at {
                 session.required_snapshot =
                     session.required_snapshot.max(commits.acknowledged_by(began_at));
             }
         }
+    }
+
+    pub(crate) fn has_replay_before(&self, cutoff: Time) -> bool {
+        let mut replays = self.waiting.iter().map(Rc::as_ref).chain(self.undecided.values());
+        replays.any(|replay| replay.is_older_than(cutoff))
+    }
+
+    /// Stops waiting for the replays from before `cutoff`, and checks them against `commits`, in
+    /// which the commits in flight are complete. A replay whose transaction may still commit goes
+    /// on waiting.
+    pub(crate) fn expire(
+        &mut self,
+        cutoff: Time,
+        is_over: &impl Fn(TxnId) -> bool,
+        commits: &CommitChecker,
+    ) {
         self.undecided.retain(|txn, replay| {
             let is_abandoned = replay.is_older_than(cutoff) && is_over(*txn);
             if is_abandoned {

@@ -6,13 +6,17 @@
 //! a tenth of a retry, so a node sends at most one retry for every ten statements. The budget
 //! starts empty, and saves up to `MAX_SAVED_RETRIES` retries for a burst.
 //!
+//! Like most drivers, this one does not tell the database when it will stop waiting. A shard
+//! therefore cannot drop the attempts that have timed out, as it otherwise does, and may spend all
+//! its time on them. This is the only way to get a retry storm in Shardlab.
+//!
 //! A statement with an unknown outcome is never retried, because it may have committed.
 //!
 //! The crate root defines *application node*, *call* and *planted bug*.
 
 mod observer;
 
-use super::{MILLION, next_option};
+use super::{Limits, MILLION, next_option};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::{
@@ -121,6 +125,10 @@ impl PartSpec for RetrySpec {
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
         let is_policy = other.kind().command == KIND.command;
         is_policy.then_some("each retry policy would repeat the retries of the other")
+    }
+
+    fn add_limits(&self, limits: &mut Limits, cx: &mut PartContext<'_>) {
+        limits.retry = Some(cx.part);
     }
 
     fn start(self: Rc<Self>, _: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

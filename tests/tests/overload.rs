@@ -1,0 +1,167 @@
+//! Every lab with traffic recovers from overload.
+//!
+//! Each cluster is about half busy when its load rises tenfold for two seconds. Twenty seconds later,
+//! `service-restored` requires its earlier throughput, and at most twice its earlier p99. A second
+//! test leaves the bursts to the nemesis, and adds slow machines and crashes.
+
+use shardlab::LABS;
+use shardlab::base::{Duration, NodeId, Time};
+use shardlab::session::Session;
+use shardlab_testkit::{assert_holds, metric_millionths, open, run_headless, scale};
+
+/// A burst that reaches the servers raises the p99 of the whole run at least this far.
+const MIN_BURST_P99_MICROS: i64 = 100_000;
+
+/// A cluster with enough clients for a burst to reach its servers.
+struct Cluster {
+    /// `RATE` stands for the requests per second.
+    scenario: String,
+    /// The command that changes the rate.
+    change: &'static str,
+    /// The rate at which the cluster is about half busy.
+    rate: u64,
+}
+
+fn key_value(cluster: &str, message_cost: &str, rate: u64) -> Cluster {
+    let scenario = format!(
+        "{cluster}\nnode message {message_cost}\nload 100 keys \"user:{{n}}\"\n\
+         traffic web: RATE/s, 256 clients, 50% get 50% put"
+    );
+    Cluster { scenario, change: "change-traffic web:", rate }
+}
+
+/// A cluster that declares its own clients.
+fn with_own_clients(cluster: &str, message_cost: &str, rate: u64) -> Cluster {
+    let scenario = format!("{cluster}\nnode message {message_cost}\nat 0s change-rate RATE/s");
+    Cluster { scenario, change: "change-rate", rate }
+}
+
+fn bank(options: &str, message_cost: &str, rate: u64) -> Cluster {
+    let cluster = format!("transfers 3 shards, 2000 accounts = 1000, 200 clients, {options}");
+    with_own_clients(&cluster, message_cost, rate)
+}
+
+fn sql(cluster: &str, message_cost: &str, workload: &str, rate: u64) -> Cluster {
+    let scenario = format!(
+        "sql {cluster}\nat 2s node message {message_cost}\n\
+         workload {workload}, RATE/s, 256 clients, from 3s"
+    );
+    Cluster { scenario, change: "change-workload", rate }
+}
+
+fn clusters() -> Vec<Cluster> {
+    let database = "database like locking, 500 rows = 10, 500 clients add";
+    let replicated_database = "database like locking, 3 replicas, 500 rows = 10, 500 clients add";
+    let engine = "engine lsm levelled, 10000 keys, 64 workers, reads 50%\ndisk sync 4ms, single";
+    vec![
+        key_value("raft 3 nodes", "2ms", 45),
+        key_value("ring 4 nodes, 3 replicas", "4ms", 120),
+        key_value("quorum 5 nodes, 3 replicas, read 2, write 2", "4ms", 105),
+        key_value("quorum 5 nodes, 3 replicas, read 2, write 2, sloppy", "4ms", 105),
+        key_value("shards 5 machines, 3 groups, 10 shards, 3 replicas", "1ms", 160),
+        bank("two-phase", "2ms", 50),
+        bank("two-phase, 3 replicas", "1ms", 45),
+        bank("percolator", "2ms", 42),
+        bank("calvin", "2ms", 62),
+        bank("saga", "2ms", 83),
+        with_own_clients(database, "4ms", 62),
+        with_own_clients(replicated_database, "2ms", 44),
+        with_own_clients(engine, "1ms", 260),
+        sql("2 shards", "2ms", "ycsb-a", 75),
+        sql("2 shards, 3 replicas", "1ms", "ycsb-a", 150),
+        sql("2 shards, 3 replicas", "1ms", "bank, 1000 accounts", 45),
+        sql("2 shards, 3 replicas, request 10ms", "20us", "ycsb-a", 95),
+    ]
+}
+
+impl Cluster {
+    fn with_faults(&self, seed: u64, faults: &str) -> String {
+        let cluster = self.scenario.replace("RATE", &self.rate.to_string());
+        format!("seed {seed}\n{cluster}\n{faults}\nexpect service-restored")
+    }
+}
+
+/// The CPU time that each node has used by the time `at`.
+fn busy_times(session: &mut Session, at: Time) -> Vec<Duration> {
+    session.seek(at);
+    let run = session.playback_run();
+    let load = |index| run.world.cpu_load(NodeId(index as u32)).unwrap_or_default().busy_time;
+    (0..run.nodes.all().len()).map(load).collect()
+}
+
+/// The utilization of the busiest node before the burst, in percent.
+fn busy_percent(scenario: &str) -> u64 {
+    let mut session = open(LABS, scenario);
+    let [earlier, later] = [5_000_000, 10_000_000].map(|at| busy_times(&mut session, Time(at)));
+    let used = earlier.iter().zip(later).map(|(earlier, later)| later.0 - earlier.0);
+    used.max().unwrap() * 100 / 5_000_000
+}
+
+#[test]
+fn every_lab_recovers_from_a_tenfold_burst() {
+    scale::par_map(&clusters(), |cluster| {
+        let Cluster { change, rate, .. } = cluster;
+        let burst = format!("at 10s {change} {}/s\nat 12s {change} {rate}/s\nend 37s", rate * 10);
+        for seed in 1..=scale::count(1, 10) {
+            let scenario = cluster.with_faults(seed, &burst);
+            let session = run_headless(LABS, &scenario);
+            assert_holds(&session);
+            assert!(
+                metric_millionths(&session, "p99") >= MIN_BURST_P99_MICROS,
+                "no overload in\n{scenario}"
+            );
+            // A storage engine uses no CPU time. Its disk limits it to 527 requests a second.
+            if seed == 1 && !scenario.contains("engine") {
+                let busy = busy_percent(&scenario);
+                assert!((40..=60).contains(&busy), "{busy} % busy in\n{scenario}");
+            }
+        }
+    });
+}
+
+#[test]
+fn every_lab_recovers_from_random_bursts_slow_machines_and_crashes() {
+    let nemesis = "nemesis burst slow-node crash, every 500ms..2s, lasting 500ms..2s, from 10s, \
+                   until 15s\nend 45s";
+    scale::par_map(&clusters(), |cluster| {
+        for seed in 1..=scale::count(1, 5) {
+            assert_holds(&run_headless(LABS, &cluster.with_faults(seed, nemesis)));
+        }
+    });
+}
+
+#[test]
+fn clusters_recover_when_a_disk_or_the_network_is_the_bottleneck() {
+    let quorum = "quorum 5 nodes, 3 replicas, read 2, write 2";
+    let clusters = [
+        format!("{quorum}\ndisk sync 8ms, single"),
+        format!("{quorum}, lww\nnode nic 200kB/s"),
+        "ring 4 nodes, 3 replicas\ndisk sync 8ms, single".into(),
+        "raft 3 nodes\nnetwork bandwidth 100kB/s".into(),
+        "shards 3 machines, 1 group, 4 shards, 3 replicas\nnetwork bandwidth 100kB/s".into(),
+    ];
+    scale::par_map(&clusters, |cluster| {
+        let scenario = format!(
+            "{cluster}\nload 100 keys \"user:{{n}}\"\n\
+             traffic web: 70/s, 200 clients, backlog 1, 50% get 50% put, values 1kB\n\
+             at 10s change-traffic web: 700/s\nat 12s change-traffic web: 70/s\n\
+             end 37s\nexpect service-restored\nexpect failed > 0"
+        );
+        assert_holds(&run_headless(LABS, &scenario));
+    });
+}
+
+#[test]
+fn the_bursts_of_a_nemesis_reach_every_load() {
+    let mut scenarios =
+        Vec::from_iter(clusters().iter().map(|cluster| cluster.scenario.replace("RATE", "10")));
+    scenarios.push("sql a: 1 shard\nsql b: 1 shard\nb: workload ycsb-a, 10/s".into());
+    scale::par_map(&scenarios, |scenario| {
+        let [calm, with_bursts] =
+            ["", "nemesis burst, lasting 1s, from 4s, until 6s"].map(|faults| {
+                let session = run_headless(LABS, &format!("{scenario}\n{faults}\nend 6s"));
+                session.trace_hash()
+            });
+        assert_ne!(calm, with_bursts, "{scenario}");
+    });
+}
