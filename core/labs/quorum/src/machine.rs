@@ -25,7 +25,7 @@ pub(super) type ProcessContext<'a> = Context<'a, Process>;
 #[derive(Clone, Debug)]
 pub enum Process {
     Node(Box<Node>),
-    Client(Client<QuorumRouter>),
+    Client(Box<Client<QuorumRouter>>),
 }
 
 /// The settings with which a machine boots, which also decide its kind.
@@ -69,7 +69,7 @@ impl Machine for Process {
     fn boot(config: &Config, durable: &Durable, ctx: &mut Context<'_, Self>) -> Self {
         match config {
             Config::Node(config) => Self::Node(Box::new(Node::boot(config, durable, ctx))),
-            Config::Client(config) => Self::Client(Client::boot(config, ctx)),
+            Config::Client(config) => Self::Client(Box::new(Client::boot(config, ctx))),
         }
     }
 
