@@ -402,7 +402,8 @@ mod tests {
         assert!(story.outcome().text.contains("even an immediate read"));
         assert_eq!(story.elapsed(Time(27_000)), "+27 ms");
         assert!(!story.holds_stale_value(&story.sets.nodes[0]));
-        let stale = Story::new(QuorumSetsView { is_stale: true, ..story.sets }, false);
+        let stale_cause = Some(StaleCause::ReplicasLackedWrite);
+        let stale = Story::new(QuorumSetsView { stale_cause, ..story.sets }, false);
         assert!(stale.holds_stale_value(&stale.sets.nodes[0]));
     }
 }
