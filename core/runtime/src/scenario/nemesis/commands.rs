@@ -108,6 +108,10 @@ pub(super) fn add_fault(
         // Corruption is detected on restart, and then loses the disk just as a wipe does.
         FaultKind::Wipe | FaultKind::Corrupt => {
             schedule.add_outage(fault, node, kind.keyword(), "restart");
+            // A node that went on serving could become the only one to hold a later write.
+            if kind == FaultKind::Corrupt && targets.acks_without_down_replicas {
+                schedule.push(at, format!("crash {node}"));
+            }
             schedule.mark_disk_lost(targets, node_index, end);
         }
         FaultKind::Lie => add_lying_disk(fault, targets, schedule, rng),
