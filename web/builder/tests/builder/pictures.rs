@@ -53,7 +53,7 @@ fn check_picture(mut session: Session) {
         assert_eq!(engine.lost_writes > 0, violates(session, "crash-safe"), "{text}");
     } else if let Some(generators) = ids::view_model::generators(session, 0) {
         assert_eq!(generators.collisions > 0, violates(session, "unique"), "{text}");
-    } else if session.lab_view::<raft::Process>(0).is_some() {
+    } else if !raft::view_model::replicas(session).is_empty() {
         let group = raft::closeup::group(session, 0, &(1..=1), raft::closeup::Topic::Log);
         assert_eq!(group.has_lost_write, has_lost_write(), "{text}");
         let shows_stale_read = group.requests.values().any(|request| request.is_stale);
