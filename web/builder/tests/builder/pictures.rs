@@ -7,7 +7,7 @@
 
 use shardlab::LABS;
 use shardlab::labs::quorum::quorum_sets::{ReadResult, StaleCause, quorum_sets};
-use shardlab::labs::{commit, ids, raft, shards, storage, transactions};
+use shardlab::labs::{commit, ids, raft, ring, shards, storage, transactions};
 use shardlab_base::Time;
 use shardlab_builder::faults::{Fault, Tool};
 use shardlab_builder::presets::{PRODUCTS, SYSTEMS};
@@ -58,6 +58,9 @@ fn check_picture(mut session: Session) {
         assert_eq!(group.has_lost_write, has_lost_write(), "{text}");
         let shows_stale_read = group.requests.values().any(|request| request.is_stale);
         assert!(!shows_stale_read || violates(session, "fresh"), "{text}");
+    } else if !session.clusters_of::<ring::Process>().is_empty() {
+        let shows_loss = session.snapshot().clusters[0].lost_keys > 0;
+        assert_eq!(shows_loss, has_lost_write(), "{text}");
     }
 }
 
