@@ -51,7 +51,8 @@ pub(super) struct Client {
     /// Whether the connection may be in a transaction block, which would need a ROLLBACK.
     in_block: bool,
     retries: u32,
-    will_retry: bool,
+    /// How the latest attempt ended.
+    pub(super) outcome: Option<Outcome>,
 }
 
 impl Client {
@@ -66,12 +67,12 @@ impl Client {
             effects: Rc::default(),
             in_block: false,
             retries: 0,
-            will_retry: false,
+            outcome: None,
         }
     }
 
     pub(super) fn will_retry(&self) -> bool {
-        self.will_retry
+        matches!(self.outcome, Some(Outcome::Retrying(_)))
     }
 
     /// Starts an attempt with the number `txn`.
@@ -86,6 +87,7 @@ impl Client {
     pub(super) fn on_result(
         &mut self,
         result: &Result<Reply, SqlError>,
+        has_retry_budget: bool,
         cx: &mut Context<'_>,
     ) -> Option<Time> {
         match (self.state, result) {
@@ -108,10 +110,9 @@ impl Client {
                 self.resume(cx)
             }
             (State::Executing(role), Err(error)) => {
-                let outcome = self.classify(error, role);
+                let outcome = self.classify(error, role, has_retry_budget);
                 // Only a conflict proves that a failed COMMIT arrived and ended its block.
-                let is_conflict = matches!(outcome, Outcome::Retrying(_));
-                if role == StatementRole::Commit && !is_conflict {
+                if role == StatementRole::Commit && !is_conflict(error) {
                     self.in_block = true;
                 }
                 self.end(outcome, cx)
@@ -120,11 +121,9 @@ impl Client {
     }
 
     /// The outcome of an attempt whose statement has failed.
-    fn classify(&self, error: &SqlError, role: StatementRole) -> Outcome {
+    fn classify(&self, error: &SqlError, role: StatementRole, has_retry_budget: bool) -> Outcome {
         match error.state {
-            SqlState::SerializationFailure | SqlState::DeadlockDetected
-                if self.retries < MAX_RETRIES =>
-            {
+            _ if is_conflict(error) && has_retry_budget && self.retries < MAX_RETRIES => {
                 Outcome::Retrying(error_text(error))
             }
             SqlState::StatementCompletionUnknown | SqlState::TransactionResolutionUnknown
@@ -186,8 +185,8 @@ impl Client {
                 cx.retry_time(FAILURE_PAUSE, /* earlier_retries */ 0)
             }
         };
-        self.will_retry = matches!(outcome, Outcome::Retrying(_));
-        self.retries += u32::from(self.will_retry);
+        self.outcome = Some(outcome.clone());
+        self.retries += u32::from(self.will_retry());
         let (client, txn, effects) = (self.request.client, self.txn, self.effects.clone());
         let latency = cx.now.since(self.request.arrived_at);
         let cost = Rc::new(self.cost.clone());
@@ -209,4 +208,8 @@ impl Client {
 
 fn commits(role: StatementRole) -> bool {
     matches!(role, StatementRole::Commit | StatementRole::AutocommitWrite)
+}
+
+fn is_conflict(error: &SqlError) -> bool {
+    matches!(error.state, SqlState::SerializationFailure | SqlState::DeadlockDetected)
 }

@@ -5,11 +5,16 @@
 //! request that finds no idle client waits in a queue, where its latency keeps growing, and is
 //! *shed* if that is full. For example, at 200 requests per second, a stall of two seconds delays
 //! about 400 requests, however few clients there are.
+//!
+//! In an open loop, retries add to the load. After a burst, many clients abort each other on the
+//! same rows, and their retries keep them all busy although the burst is over. Each commit
+//! therefore pays for one retry, and without such credit a conflict fails its request. A closed
+//! loop needs no budget, because a retry merely takes the place of a new request.
 
 use super::Context;
 use super::client::Client;
 use crate::script::Request;
-use crate::{Origin, RequestCost, TrafficEvent};
+use crate::{Origin, Outcome, RequestCost, TrafficEvent};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use shardlab_base::{Duration, Rng, Time, fixed};
 use shardlab_sql::{Reply, SqlError};
@@ -18,6 +23,8 @@ const MAX_QUEUED_REQUESTS: usize = 1_000;
 /// Nobody waits longer than this for a request to begin. Serving such requests anyway would keep the
 /// database overloaded long after a burst. A scenario that states its `backlog` has no such limit.
 const MAX_QUEUE_WAIT: Duration = Duration::seconds(5);
+/// By how many the retries of an open loop may outnumber its commits.
+const RETRY_BUDGET: u32 = 200;
 const MICROS_PER_SECOND: u128 = 1_000_000;
 /// A rate is given in millionths of a request per second.
 const MILLION: u128 = 1_000_000;
@@ -44,6 +51,8 @@ pub(super) struct ClientPool {
     sequences: BTreeMap<&'static str, u64>,
     /// The number of the latest attempt.
     last_txn: u64,
+    /// The retries for which no commit has paid yet.
+    unpaid_retries: u32,
 }
 
 impl ClientPool {
@@ -101,8 +110,15 @@ impl ClientPool {
         result: &Result<Reply, SqlError>,
         cx: &mut Context<'_>,
     ) {
-        if let Some(time) = self.busy.get_mut(&id).and_then(|client| client.on_result(result, cx)) {
-            self.wakeups.insert((time, id));
+        let Some(client) = self.busy.get_mut(&id) else { return };
+        let is_closed_loop = cx.generator.spec.rate_millionths.is_none();
+        let has_retry_budget = is_closed_loop || self.unpaid_retries < RETRY_BUDGET;
+        let Some(resume_at) = client.on_result(result, has_retry_budget, cx) else { return };
+        self.wakeups.insert((resume_at, id));
+        match client.outcome {
+            Some(Outcome::Retrying(_)) if !is_closed_loop => self.unpaid_retries += 1,
+            Some(Outcome::Committed) => self.unpaid_retries = self.unpaid_retries.saturating_sub(1),
+            _ => {}
         }
     }
 
