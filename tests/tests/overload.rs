@@ -151,6 +151,16 @@ fn clusters_recover_when_a_disk_or_the_network_is_the_bottleneck() {
     });
 }
 
+/// The burst makes the controller suspect every node, so idle clients keep maps without owners.
+#[test]
+fn clients_with_an_outdated_ring_do_not_wait_for_a_timeout() {
+    let scenario = "ring 4 nodes, 3 replicas\nnode nic 100kB/s\nload 100 keys \"user:{n}\"\n\
+        traffic web: 50/s, 50% get 50% put, values 1kB, 200 clients, backlog 1\n\
+        at 5s change-traffic web: 1000/s\nat 7s change-traffic web: 50/s\n\
+        end 32s\nexpect service-restored";
+    assert_holds(&run_headless(LABS, scenario));
+}
+
 #[test]
 fn the_bursts_of_a_nemesis_reach_every_load() {
     let mut scenarios =

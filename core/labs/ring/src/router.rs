@@ -61,6 +61,8 @@ pub struct RingRouteState {
     last_epoch: u32,
     /// Rejections under `last_epoch`.
     rejections: usize,
+    /// The epoch of the map in which the last attempt found no node to ask, if it found none.
+    unowned_in_epoch: Option<u32>,
     scan: Option<Box<ScanCursor>>,
 }
 
@@ -180,6 +182,7 @@ impl Router for RingRouter {
             last_target: None,
             last_epoch: 0,
             rejections: 0,
+            unowned_in_epoch: None,
             scan: ScanCursor::for_op(op),
         }
     }
@@ -203,8 +206,10 @@ impl Router for RingRouter {
         }
         let serving = self.cluster_map.ownership.serving_owners(key);
         let owners = serving.as_slice();
-        if owners.is_empty() || self.cluster_map.ownership.is_stranded(key) {
-            // No node may serve the key under this map. The timeout will try again.
+        let is_unowned = owners.is_empty() || self.cluster_map.ownership.is_stranded(key);
+        route.unowned_in_epoch = is_unowned.then_some(self.cluster_map.epoch);
+        if is_unowned {
+            // No node may serve the key under this map. A newer map or the timeout will try again.
             ctx.send(self.config.router.controller, Message::GetClusterMap);
             return;
         }
@@ -266,7 +271,12 @@ impl Router for RingRouter {
             }
             Message::ClusterMap(cluster_map) => {
                 self.adopt_if_newer(cluster_map);
-                None
+                // Each operation that found no owner has asked for a map, so each reply resumes one.
+                let (op, _) = in_flight.iter().find(|(_, operation)| {
+                    let asked_at = operation.route_state.unowned_in_epoch;
+                    asked_at.is_some_and(|epoch| epoch < self.cluster_map.epoch)
+                })?;
+                Some(OpResponse::new(*op, ResponseAction::Redirect(/* backoff */ None)))
             }
             // The other messages are addressed to storage nodes and the controller.
             _ => None,
