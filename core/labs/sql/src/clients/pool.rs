@@ -28,7 +28,7 @@ use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::machine::Admission;
-use shardlab_base::{NodeId, Time};
+use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::client::RetransmissionPolicy;
 use shardlab_sql::SqlError;
 use shardlab_workload::{ADMIN_CLIENT, Unhashed};
@@ -108,13 +108,20 @@ struct PendingStatement {
 }
 
 impl PendingStatement {
-    /// Notes that `gateway` has the statement.
-    fn confirm(&mut self, gateway: NodeId, now: Time, policy: &mut RetransmissionPolicy) {
+    /// Notes that `gateway` has the statement, and says so after holding it for up to `held`. That
+    /// time is no part of the round trip, since a running statement is never retransmitted.
+    fn confirm(
+        &mut self,
+        gateway: NodeId,
+        held: Duration,
+        now: Time,
+        policy: &mut RetransmissionPolicy,
+    ) {
         policy.on_answer(gateway);
         if let Some(sent_at) = self.sent_at.replace(now)
             && core::mem::take(&mut self.is_timed)
         {
-            policy.on_round_trip(gateway, now.since(sent_at));
+            policy.on_round_trip(gateway, (now - held).since(sent_at));
             if self.is_new_work {
                 policy.on_dequeued(gateway, sent_at, now);
             }
@@ -335,7 +342,8 @@ impl Pool {
             return;
         };
         let Some(mut statement) = statement.take_if(|pending| pending.seq == seq) else { return };
-        statement.confirm(self.config.gateways[connection.gateway], now, &mut self.retransmission);
+        let gateway = self.config.gateways[connection.gateway];
+        statement.confirm(gateway, outcome.latency, now, &mut self.retransmission);
         connection.in_block = outcome.in_block;
         self.gateways[connection.gateway].last_heard = now;
         let latency = now.since(statement.submitted_at);
@@ -359,7 +367,7 @@ impl Pool {
         for statement in statements
             .filter(|statement| statement.sent_at.is_some() && running.contains(&statement.seq))
         {
-            statement.confirm(from, ctx.now, &mut self.retransmission);
+            statement.confirm(from, self.config.tick(), ctx.now, &mut self.retransmission);
         }
         // A new epoch breaks connections, and a gateway that is back can take waiting statements.
         let has_changed = Some(epoch) > self.gateways[index].epoch || !self.is_up(index, ctx.now);
