@@ -145,10 +145,18 @@ impl Gateway {
                     || self.engine.in_transaction_block(session);
                 is_in_transaction && !releases_early
             });
-            let Some(task) = pools.next_ready(|task| self.tasks.contains_key(&task), ctx) else {
-                return;
-            };
-            self.on_connections_ready(task, ctx);
+            if let Some(task) = pools.next_ready(|task| self.tasks.contains_key(&task), ctx) {
+                self.on_connections_ready(task, ctx);
+                continue;
+            }
+            let lock_waiters = self.tasks.values().filter_map(|task| {
+                task.pending_round().filter(|round| round.is_lock_wait())?;
+                Some(task.origin.statement()?.connection)
+            });
+            let victim = pools.deadlock_victim(lock_waiters);
+            let Some(task) = victim.and_then(|task| self.tasks.remove(&task)) else { return };
+            let message = "deadlock detected while waiting for a pooled connection";
+            self.reject(*task, SqlError::new(SqlState::DeadlockDetected, message), ctx);
         }
     }
 }

@@ -423,6 +423,10 @@ impl PendingRound {
         }
     }
 
+    pub(super) fn is_lock_wait(&self) -> bool {
+        self.slots.iter().any(|slot| matches!(slot.call.request, ShardRequest::AwaitLock(_)))
+    }
+
     /// Whether the round waits for a lock that this transaction holds.
     pub(super) fn is_blocked_by(&self, txn: TxnId) -> bool {
         self.slots.iter().any(|slot| match &slot.call.request {

@@ -326,7 +326,7 @@ impl Gateway {
 
     /// Fails a statement instead of sending its next round, so it cannot have committed. A schema
     /// job, however, goes on without its statement.
-    fn reject(&mut self, mut task: Task, error: SqlError, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn reject(&mut self, mut task: Task, error: SqlError, ctx: &mut ProcessContext<'_>) {
         let error = match task.job.progress() {
             Some(job) => SqlError::new(
                 SqlState::StatementCompletionUnknown,

@@ -6,7 +6,9 @@
 //! queries could starve it.
 //!
 //! The price is that two transactions can deadlock, if each holds a connection that the other
-//! needs. The pools do not detect this, so both wait until one of them times out.
+//! needs. Waiting for the statement timeout would not do: under load, the next transactions would
+//! deadlock at once, and the pools would stand still most of the time. The pools therefore serve
+//! the transactions that hold a connection first, and abort one of them when none can continue.
 //!
 //! A *task* is a gateway's work on one statement.
 
@@ -48,7 +50,6 @@ pub struct Pools {
     part: PartId,
     size: u64,
     by_shard: BTreeMap<u16, Pool>,
-    /// The waiting tasks, oldest first.
     queue: Vec<Waiter>,
 }
 
@@ -118,9 +119,10 @@ impl Pools {
         is_alive: impl Fn(u64) -> bool,
         ctx: &mut dyn Node,
     ) -> Option<u64> {
-        // The search hands out the free connections as it goes, oldest waiter first. The queue is
+        // The search hands out the free connections as it goes. The queue is
         // moved out so that `check_out` can borrow the pools.
         let mut queue = core::mem::take(&mut self.queue);
+        queue.sort_by_key(|waiter| (!self.holds_connection(waiter.session), waiter.since));
         let ready = queue
             .iter_mut()
             .position(|waiter| !is_alive(waiter.task) || self.check_out(waiter, ctx));
@@ -128,5 +130,30 @@ impl Pools {
         let waiter = self.queue.remove(ready?);
         LimitEvent::Waited(ctx.now().since(waiter.since)).trace(self.part, ctx);
         Some(waiter.task)
+    }
+
+    fn holds_connection(&self, session: u32) -> bool {
+        self.by_shard.values().any(|pool| pool.holders.contains(&session))
+    }
+
+    /// The latest task to hold a connection while it waits for one that no running transaction will
+    /// return. `lock_waiters` are the sessions that wait for a row lock. They count as stuck, since
+    /// the lock's owner may itself be waiting for a connection, even at another gateway.
+    pub fn deadlock_victim(&self, lock_waiters: impl Iterator<Item = u32>) -> Option<u64> {
+        let mut suspects: Vec<&Waiter> =
+            self.queue.iter().filter(|waiter| self.holds_connection(waiter.session)).collect();
+        if suspects.is_empty() {
+            return None;
+        }
+        let mut stuck: BTreeSet<u32> =
+            lock_waiters.chain(suspects.iter().map(|waiter| waiter.session)).collect();
+        // A waiter that will get its connections will also return its own, which may clear others.
+        while let Some(cleared) = suspects.iter().position(|waiter| {
+            let mut missing = waiter.missing_shards.iter().map(|shard| &self.by_shard[shard]);
+            missing.all(|pool| !pool.holders.is_subset(&stuck))
+        }) {
+            stuck.remove(&suspects.remove(cleared).session);
+        }
+        suspects.last().map(|waiter| waiter.task)
     }
 }
