@@ -90,6 +90,11 @@ impl PendingReads {
         self.in_flight.insert(id, PendingRead { addr, tasks: Vec::from([task]) });
     }
 
+    /// The tasks that wait for a block.
+    pub fn tasks(&self) -> impl Iterator<Item = &Task> {
+        self.in_flight.values().flat_map(|read| &read.tasks)
+    }
+
     /// Removes a read that has completed, so that its tasks can run again.
     pub fn take(&mut self, id: u32) -> Option<PendingRead> {
         self.in_flight.remove(&id)

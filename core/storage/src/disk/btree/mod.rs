@@ -290,7 +290,12 @@ impl Btree {
 
     /// Starts an operation; see `DiskEngine::submit`.
     pub fn submit(&mut self, op_id: u32, op: StorageOp, out: &mut EngineOutput) {
-        self.run_task(Task::new(op_id, op), out);
+        let task = Task::new(op_id, op);
+        if op.is_write() && !self.stalled.is_empty() {
+            self.stalled.push_back(task);
+        } else {
+            self.run_task(task, out);
+        }
         self.advance(out);
     }
 
@@ -409,16 +414,29 @@ impl Btree {
             self.begin_checkpoint(out);
         }
         self.step_checkpoint(out);
-        if !self.stalled.is_empty() && !self.is_full() {
-            out.events.push(BackgroundEvent::WritesResumed);
-            for task in core::mem::take(&mut self.stalled) {
-                self.run_task(task, out);
-            }
-        }
+        self.resume_writes(out);
         self.batch.wal_seq = self.wal.flush(out).or(self.batch.wal_seq);
         out.changes.append(&mut self.pending_file_removals);
         if !out.changes.is_empty() {
             self.in_flight_batches.push_back(core::mem::take(&mut self.batch));
+        }
+    }
+
+    /// Resumes as many stalled writes as the pool has room for. If all resumed at once, most would
+    /// read their leaf only to stall again, and those wasted reads would keep the disk overloaded.
+    fn resume_writes(&mut self, out: &mut EngineOutput) {
+        while !self.stalled.is_empty() && !self.is_full() {
+            let reading = self.pending_reads.tasks().filter(|task| task.op.is_write()).count();
+            let claimed = self.pool.dirty_pages + self.pool.checkpoint_pages + reading;
+            // Each of those reads ends with another call, so the queue cannot be forgotten.
+            if reading > 0 && claimed >= self.pool.capacity() {
+                return;
+            }
+            let Some(task) = self.stalled.pop_front() else { return };
+            if self.stalled.is_empty() {
+                out.events.push(BackgroundEvent::WritesResumed);
+            }
+            self.run_task(task, out);
         }
     }
 
