@@ -9,8 +9,9 @@
 //! in MySQL, DDL therefore commits the block so far. A later rollback fails, so that no client
 //! believes that the DDL was undone.
 //!
-//! That would be too late for a test that relies on its rollback to remove its rows. DDL is
-//! therefore refused in a block that has written any, unless the session has set
+//! That would be too late for a test that relies on its rollback to remove its rows, and for a
+//! client that relies on its locks or its snapshot. DDL is
+//! therefore refused in a block that has any of these, unless the session has set
 //! `shardlab.ddl_commits`, as a migration that mixes the two must.
 //!
 //! The crate root defines *batch* and *block*.
@@ -200,11 +201,14 @@ impl Connection<'_> {
             return Err(unsupported("DDL after a savepoint"));
         }
         let has_writes = !self.cluster().footprint(self.id).written.is_empty();
-        if has_writes && !self.may_ddl_commit_writes() {
-            return Err(unsupported("DDL after a write in the same transaction").hint(format!(
-                "DDL cannot be rolled back, and would commit the write; \
+        if (has_writes || block.holds_locks_or_snapshot) && !self.may_ddl_commit_writes() {
+            let earlier = if has_writes { "a write" } else { "a row lock or a repeatable read" };
+            return Err(unsupported(&format!("DDL after {earlier} in the same transaction")).hint(
+                format!(
+                    "DDL cannot be rolled back, and would commit the transaction so far; \
                  commit first, or allow that with SET {DDL_COMMITS_VARIABLE} = on"
-            )));
+                ),
+            ));
         }
         if !self.transaction.has_committed_ddl {
             self.send_warning(

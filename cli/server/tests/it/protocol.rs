@@ -336,6 +336,24 @@ fn a_portal_cannot_be_read_after_its_transaction_ends_or_fails() {
 }
 
 #[test]
+fn ddl_does_not_end_a_block_that_has_written_locked_or_taken_a_snapshot() {
+    let server = TestServer::start();
+    let mut client = server.connect();
+    for block in [
+        "begin; update t set n = 1",
+        "begin; select n from t for update",
+        "begin isolation level repeatable read; select n from t",
+    ] {
+        client.run(block);
+        assert_eq!(client.run("create table u (a int)"), "0A000, failed", "after {block}");
+        client.run("rollback");
+    }
+    client.run("begin; set shardlab.ddl_commits = on; update t set n = 1");
+    assert!(client.run("create table u (a int)").ends_with("CREATE TABLE, in block"));
+    server.stop();
+}
+
+#[test]
 fn ddl_obeys_a_local_timeout() {
     let server = TestServer::start();
     let (mut holder, mut waiter) = (server.connect(), server.connect());

@@ -28,6 +28,8 @@ pub struct BlockStatus {
     /// A statement has failed, so the block rejects further ones until a rollback.
     pub has_failed: bool,
     pub has_savepoints: bool,
+    /// Ending the block would let other transactions change what it has locked or read.
+    pub holds_locks_or_snapshot: bool,
     pub modes: TransactionModes,
 }
 
@@ -116,6 +118,8 @@ impl Cluster {
         txn.in_block.then_some(BlockStatus {
             has_failed: txn.status == TxnStatus::Failed,
             has_savepoints: !txn.savepoints.is_empty(),
+            holds_locks_or_snapshot: !txn.participants.all.is_empty()
+                || (txn.keeps_snapshot() && txn.id.is_some()),
             modes: txn.modes,
         })
     }
