@@ -7,7 +7,7 @@
 use shardlab::LABS;
 use shardlab::base::{Duration, NodeId, Time};
 use shardlab::session::Session;
-use shardlab_testkit::{assert_holds, metric_millionths, open, run_headless, scale};
+use shardlab_testkit::{assert_holds, metric_millionths, open, run_headless, scale, violations};
 
 /// A burst that reaches the servers raises the p99 of the whole run at least this far.
 const MIN_BURST_P99_MICROS: i64 = 100_000;
@@ -159,6 +159,22 @@ fn clients_with_an_outdated_ring_do_not_wait_for_a_timeout() {
         at 5s change-traffic web: 1000/s\nat 7s change-traffic web: 50/s\n\
         end 32s\nexpect service-restored";
     assert_holds(&run_headless(LABS, scenario));
+}
+
+#[test]
+fn a_b_tree_recovers_from_stalled_writes() {
+    let scenario = "disk bandwidth 5MB/s\n\
+        engine btree, 5000 keys, value 1kB, 256 workers, reads 30%, scans 5%, deletes 10%\n\
+        at 0s change-rate 250/s\nat 10s change-rate 2500/s\nat 12s change-rate 250/s\n\
+        end 37s\nexpect service-restored\nexpect stalls > 0";
+    assert_holds(&run_headless(LABS, scenario));
+}
+
+#[test]
+fn service_is_not_restored_while_one_shard_of_six_is_down() {
+    let scenario = "sql 6 shards\nworkload ycsb-c, 100/s, 64 clients, from 1s\n\
+        at 6s crash n3\nend 15s\nexpect service-restored";
+    assert_eq!(violations(&run_headless(LABS, scenario)).len(), 1);
 }
 
 #[test]

@@ -23,7 +23,7 @@ use shardlab_base::{Duration, NodeTable, Time};
 pub(crate) const SERVICE_RESTORED: InvariantDoc = InvariantDoc {
     keyword: "service-restored",
     help: "in the last 5 s of the run, throughput is back at its level before the first fault or \
-           change of load, and p99 is at most twice what it was",
+           change of load, and p99 and the share of failures are at most twice what they were",
     held: "throughput and latency returned to their earlier level",
     violated: "the cluster did not recover ({value})",
 };
@@ -35,6 +35,8 @@ const MAX_BASELINE: Duration = Duration::seconds(10);
 const WARM_UP: Duration = Duration::seconds(1);
 /// Fewer requests have no 99th percentile.
 const MIN_BASELINE_REQUESTS: u64 = 100;
+/// A p99 disregards one request in a hundred, and so does the comparison of failures.
+const MAX_NEW_FAILED_PERMILLE: u64 = 10;
 
 /// What a cluster's clients saw during one period.
 #[derive(Clone, Copy, Debug)]
@@ -58,12 +60,18 @@ impl ServiceLevel {
             as u64
     }
 
+    fn failed_permille(self) -> u64 {
+        self.failed * 1_000 / (self.completed + self.failed).max(1)
+    }
+
     fn is_as_good_as(self, baseline: Self) -> bool {
         // Random arrivals make a count vary by about its square root. Both periods' counts vary, so
         // the margin is four of those, and 5 % for a workload that is not quite stationary.
         let expected = baseline.completed_in(self.duration);
         let margin = 4 * expected.isqrt() + expected / 20;
+        // That margin would hide a dead shard among six, but its failures show.
         self.completed + margin >= expected
+            && self.failed_permille() <= 2 * baseline.failed_permille() + MAX_NEW_FAILED_PERMILLE
             && self.p99 <= baseline.p99.scaled(/* percent */ 200)
     }
 
@@ -72,7 +80,11 @@ impl ServiceLevel {
         if self.completed == 0 {
             return String::from("no successful request");
         }
-        format!("{per_second}/s with a p99 of {}", Number::time(self.p99.0).format())
+        let p99 = Number::time(self.p99.0).format();
+        match self.failed_permille() / 10 {
+            0 => format!("{per_second}/s with a p99 of {p99}"),
+            percent => format!("{per_second}/s with a p99 of {p99} and {percent} % failed"),
+        }
     }
 }
 
