@@ -62,7 +62,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     keyword_doc!(
         "timestamps",
-        "single-shard autocommit statements ask the `oracle`, or stay `local` to the shard",
+        "autocommit statements that need only one request ask the `oracle`, or stay `local` to the shard",
         "timestamps local"
     ),
     keyword_doc!(

@@ -94,6 +94,8 @@ pub struct Gateway {
     /// it; the order of transactions comes from the oracle.
     pub wall_clock: Time,
     pub job_settings: JobSettings,
+    /// If set, FETCH CHANGES and REFRESH INDEX read about this many bytes of changes at a time.
+    pub feed_page_bytes: Option<u64>,
     /// The latest known version of each table that this gateway has used.
     leases: BTreeMap<TableId, u32>,
     has_unreported_leases: bool,

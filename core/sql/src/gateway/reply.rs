@@ -19,6 +19,8 @@ pub struct Reply {
     /// PostgreSQL-style command tag, such as `INSERT 3`.
     pub command_tag: String,
     pub traffic: Traffic,
+    /// The rows are one page of a change feed, and further changes are waiting.
+    pub has_more: bool,
 }
 
 /// The final state of a statement that returns only a command tag, such as `CREATE VIEW`.

@@ -14,8 +14,8 @@
 use super::read_view::{Overlays, ReadView, RowOverrides};
 use super::store::unknown_table;
 use super::{
-    ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore, StageInput,
-    TablePartition, TableReadView,
+    Change, ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore,
+    StageInput, TablePartition, TableReadView, row_bytes,
 };
 use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, restart_error};
 use alloc::borrow::Cow;
@@ -94,15 +94,8 @@ impl ShardStore {
                     ShardResponse::Blocked(blockers)
                 })
             }
-            ShardRequest::Changes { table, after } => {
-                let changes = self
-                    .changes_after(table, *after)
-                    .take_while(|change| change.timestamp <= context.snapshot);
-                let last = self.changes_after(table, Timestamp::ZERO).next_back();
-                Ok(ShardResponse::Changes {
-                    changes: changes.cloned().collect(),
-                    last_change: last.map_or(Timestamp::ZERO, |change| change.timestamp),
-                })
+            ShardRequest::Changes { table, after, max_bytes } => {
+                Ok(self.read_feed(table, *after, context.snapshot, *max_bytes))
             }
             ShardRequest::LookUp { table, index, keys } => {
                 self.with_table(context, table, context.snapshot, |view| {
@@ -118,6 +111,31 @@ impl ShardStore {
             }
             _ => Err(protocol_error()),
         }
+    }
+
+    /// A cursor cannot point into a commit, so a page always ends with a whole one.
+    fn read_feed(
+        &self,
+        table: &str,
+        after: Timestamp,
+        until: Timestamp,
+        max_bytes: u64,
+    ) -> ShardResponse {
+        let (mut changes, mut bytes, mut has_more) = (Vec::<Rc<Change>>::new(), 0, false);
+        for change in
+            self.changes_after(table, after).take_while(|change| change.timestamp <= until)
+        {
+            has_more = bytes >= max_bytes
+                && changes.last().is_some_and(|last| last.timestamp < change.timestamp);
+            if has_more {
+                break;
+            }
+            bytes += change.images().map(|row| row_bytes(row)).sum::<u64>();
+            changes.push(Rc::clone(change));
+        }
+        let last = self.changes_after(table, Timestamp::ZERO).next_back();
+        let last_change = last.map_or(Timestamp::ZERO, |change| change.timestamp);
+        ShardResponse::Changes { changes, last_change, has_more }
     }
 
     /// The stored rows that a query, UPDATE or DELETE would scan now; `None` for other requests.

@@ -30,8 +30,9 @@ pub enum ShardRequest {
     Probe { table: String, index: usize, keys: Vec<Row> },
     /// Waits until the transaction is no longer queued behind exactly these blockers.
     AwaitLock(Vec<TxnRef>),
-    /// Reads the change feed: the commits after `after`, up to the snapshot.
-    Changes { table: String, after: Timestamp },
+    /// Reads the change feed: the commits after `after`, up to the snapshot. The answer ends with
+    /// the commit that reaches `max_bytes`.
+    Changes { table: String, after: Timestamp, max_bytes: u64 },
     /// Like `Probe`, but returns the rows of the snapshot. Jobs validate constraints with it.
     LookUp { table: String, index: usize, keys: Vec<Row> },
     /// Reads one page of a table. With a relocation, only the rows that need a copy are returned.
@@ -248,6 +249,8 @@ pub enum ShardResponse {
         changes: Vec<Rc<Change>>,
         /// The table's latest change that the shard retains, even if it was not asked for.
         last_change: Timestamp,
+        /// Further changes before the snapshot did not fit.
+        has_more: bool,
     },
     /// The answer to `Export`: the rows that need a copy, the number of rows scanned to find them,
     /// and the row ID at which the next page starts, if there is one.

@@ -52,6 +52,8 @@ pub struct Gateway {
     last_task_id: u64,
     /// The IDs of the tasks that are computing.
     work: WorkQueue<u64>,
+    /// The page size for background work on change feeds. A timeout halves it, and a full page doubles it.
+    feed_page_bytes: u64,
 }
 
 /// The number of a gateway's tasks, by who has started them.
@@ -84,6 +86,7 @@ impl Gateway {
             // Halving leaves room to count upwards.
             last_task_id: nonce / 2,
             work: WorkQueue::new(),
+            feed_page_bytes: task::MAX_FEED_PAGE_BYTES,
         };
         gateway.engine.job_settings = config.job_settings();
         config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx));
@@ -102,9 +105,7 @@ impl Gateway {
         // Any input may have ended a transaction, which frees pooled connections and leaves
         // clean-up to do. The metadata calls of the whole step then leave as one batch.
         self.serve_pool_queue(ctx);
-        while let Some(job) = self.engine.take_background_job() {
-            self.start_task(job, Origin::Background, ctx);
-        }
+        self.start_clean_ups(Origin::Background, ctx);
         self.router.flush_metadata(ctx);
         if self.engine.has_unreported_leases() {
             self.send_heartbeat(ctx);

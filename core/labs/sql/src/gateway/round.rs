@@ -316,9 +316,15 @@ impl PendingRound {
         if let Some(awaited) =
             self.metadata_call.take_if(|awaited| awaited.retransmit_at <= ctx.now)
         {
-            router.forget_controller_leader();
-            router.queued_metadata.retain(|queued| queued.id != awaited.call.id);
-            self.metadata_call = Some(AwaitedMetadata::queue(awaited.call, router, ctx.now));
+            self.metadata_call = Some(if router.is_pending(awaited.call.id, ctx.now) {
+                AwaitedMetadata {
+                    retransmit_at: ctx.now + router.config.retransmit_timeout(),
+                    ..awaited
+                }
+            } else {
+                router.forget_controller_leader();
+                AwaitedMetadata::queue(awaited.call, router, ctx.now)
+            });
         }
     }
 
@@ -421,6 +427,11 @@ impl PendingRound {
         } else {
             self.metadata_replies = replies.to_vec();
         }
+    }
+
+    /// Whether the round would have been its transaction's first to reach a shard.
+    pub(super) fn is_unanswered_new_work(&self) -> bool {
+        self.slots.iter().all(|slot| slot.call.is_new_work && slot.reply.is_none())
     }
 
     pub(super) fn is_lock_wait(&self) -> bool {

@@ -59,10 +59,10 @@ pub(crate) struct Replica {
     pub(super) node: NodeId,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct SentBatch {
-    /// Identifies the batch, because replies keep the order of the calls.
-    first_call: CallId,
+    /// The first call identifies the batch, because replies keep the order of the calls.
+    calls: Rc<[MetadataCall]>,
     sent_at: Time,
 }
 
@@ -202,14 +202,28 @@ impl Router {
         if !job_calls.is_empty() {
             self.send_metadata(&job_calls.into(), ctx);
         }
-        let Some(first) = self.queued_metadata.first() else { return };
-        let timeout = self.metadata_timeout();
-        self.batches.retain(|batch| ctx.now.since(batch.sent_at) < timeout);
-        if self.batches.len() < MAX_BATCHES_IN_FLIGHT {
-            self.batches.push(SentBatch { first_call: first.id, sent_at: ctx.now });
+        if !self.queued_metadata.is_empty()
+            && self.batches_in_flight(ctx.now).count() < MAX_BATCHES_IN_FLIGHT
+        {
+            // An overdue batch is remembered for a while, so that a late reply still gets measured.
+            let retention = self.config.statement_timeout().max(self.metadata_timeout());
+            self.batches.retain(|batch| ctx.now.since(batch.sent_at) < retention);
             let calls = core::mem::take(&mut self.queued_metadata).into();
             self.send_metadata(&calls, ctx);
+            self.batches.push(SentBatch { calls, sent_at: ctx.now });
         }
+    }
+
+    /// The unanswered batches that are not overdue.
+    fn batches_in_flight(&self, now: Time) -> impl Iterator<Item = &SentBatch> {
+        let timeout = self.metadata_timeout();
+        self.batches.iter().filter(move |batch| now.since(batch.sent_at) < timeout)
+    }
+
+    /// Whether a metadata call is in a batch that is not overdue, or waits behind such batches.
+    pub(super) fn is_pending(&self, id: CallId, now: Time) -> bool {
+        let sent = self.batches_in_flight(now).flat_map(|batch| &*batch.calls);
+        sent.chain(&self.queued_metadata).any(|call| call.id == id)
     }
 
     pub(super) fn send_metadata(&self, calls: &Rc<[MetadataCall]>, ctx: &mut ProcessContext<'_>) {
@@ -227,7 +241,11 @@ impl Router {
             self.calls.on_answered(call.id);
         }
         if let Some(first) = batch.calls.first() {
-            for sent in self.batches.extract_if(.., |sent| sent.first_call == first.id) {
+            let is_answered = |sent: &mut SentBatch| {
+                sent.calls[0].id == first.id && sent.calls.len() == batch.calls.len()
+            };
+            // If the same batch was sent twice, nobody knows which copy was answered.
+            if let [sent] = &Vec::from_iter(self.batches.extract_if(.., is_answered))[..] {
                 self.retransmission.on_round_trip(from, now.since(sent.sent_at));
             }
         }

@@ -38,6 +38,9 @@ use shardlab_sql::{SqlError, SqlResult, SqlState};
 const MIN_SLEEP: Duration = Duration::millis(5);
 /// A job that is under way outlasts an outage of this many ticks, unless it holds back statements.
 const JOB_PATIENCE_TICKS: u64 = 100;
+/// A page of this size does not keep heartbeats off a slow link for long.
+pub(super) const MAX_FEED_PAGE_BYTES: u64 = 32_000;
+const MIN_FEED_PAGE_BYTES: u64 = 1_000;
 const MAX_TIMEOUT_DOUBLINGS: u32 = 16;
 
 /// The reason why a task runs, which decides who gets its result.
@@ -53,9 +56,17 @@ pub(super) enum Origin {
     },
     /// Clean-up for which nobody waits, such as informing the participants of a commit.
     Background,
+    /// The abort of a transaction whose first request has timed out. That request has probably been
+    /// dropped. Were its abort served first, an overloaded shard would do nothing but abort.
+    UnconfirmedAbort,
 }
 
 impl Origin {
+    /// Whether the task runs a statement of a part or a duty.
+    fn is_background_statement(&self) -> bool {
+        self.statement().is_some_and(|request| request.is_background)
+    }
+
     /// The SQL statement that the task runs, if it runs one.
     pub(super) fn statement(&self) -> Option<&StatementRequest> {
         if let Self::Client(request) | Self::Duty(request) = self { Some(request) } else { None }
@@ -175,6 +186,13 @@ impl Gateway {
         self.step_task(Box::new(task), None, ctx);
     }
 
+    /// Starts a task for each clean-up that the engine has left.
+    pub(super) fn start_clean_ups(&mut self, origin: Origin, ctx: &mut ProcessContext<'_>) {
+        while let Some(job) = self.engine.take_background_job() {
+            self.start_task(job, origin.clone(), ctx);
+        }
+    }
+
     /// Feeds the job the responses to its last round, if it had one.
     fn step_task(
         &mut self,
@@ -192,6 +210,8 @@ impl Gateway {
         }
 
         self.engine.settings.keep_explain_trees = task.origin.scripted().is_some();
+        self.engine.feed_page_bytes =
+            task.origin.is_background_statement().then_some(self.feed_page_bytes);
         let old_progress = task.job.progress();
         let responses = round.map_or_else(Responses::default, PendingRound::into_responses);
         let step = task.job.step(&mut self.engine, responses);
@@ -304,6 +324,10 @@ impl Gateway {
         } else if matches!(round.metadata[..], [MetadataRequest::Job(JobRequest::Resume { .. })]) {
             // Giving up would orphan the job again, and add to the load of a slow controller.
             task.deadline = task.deadline.max(ctx.now + self.config.ticks(JOB_PATIENCE_TICKS));
+        } else if matches!(task.origin, Origin::Duty(_)) {
+            // An index that has fallen behind needs many rounds, and would start over if it gave up.
+            task.deadline = ctx.now
+                + self.config.statement_timeout().max(self.config.ticks(JOB_PATIENCE_TICKS));
         }
         match self.admit(task.id.task, &task.origin, &round, ctx) {
             Decision::Send => self.send_round(task, round, ctx),
@@ -359,7 +383,8 @@ impl Gateway {
             > round.shards.iter().filter(|routed| !routed.request.is_read()).count();
         let is_for_client =
             matches!(&task.origin, Origin::Client(request) if !request.is_background);
-        let is_new_work = is_for_client && !has_sent_commands && task.job.progress().is_none();
+        let is_new_work = matches!(task.origin, Origin::UnconfirmedAbort)
+            || (is_for_client && !has_sent_commands && task.job.progress().is_none());
         let limits = task.origin.statement().and_then(|request| request.limits.as_deref());
         let deadline = limits.is_none_or(|limits| limits.retry.is_none()).then_some(task.deadline);
         let round = PendingRound::start(
@@ -443,7 +468,13 @@ impl Gateway {
         }
         task.record_round(&round, ctx.now);
         admission::report_served(&task.origin, &round, ctx);
+        if task.origin.is_background_statement() {
+            self.feed_page_bytes = MIN_FEED_PAGE_BYTES.max(self.feed_page_bytes / 2);
+        }
         self.give_up(*task, unresponsive, ctx);
+        if round.is_unanswered_new_work() {
+            self.start_clean_ups(Origin::UnconfirmedAbort, ctx);
+        }
     }
 
     /// Ends the statements that wait for an abandoned transaction whose outcome is unavailable.
@@ -465,6 +496,7 @@ impl Gateway {
 
     fn give_up(&mut self, mut task: Task, unresponsive: Vec<Peer>, ctx: &mut ProcessContext<'_>) {
         let may_have_committed = task.job.cancel(&mut self.engine);
+        self.router.queued_metadata.retain(|call| call.id.task != task.id.task);
         let result = if may_have_committed {
             StatementResult::Unknown(unresponsive)
         } else {
@@ -480,6 +512,9 @@ impl Gateway {
             && error.state == SqlState::DeadlockDetected
         {
             ctx.trace(SqlEvent::Deadlock(request.client.clone()));
+        }
+        if result.reply().is_some_and(|reply| reply.has_more) {
+            self.feed_page_bytes = MAX_FEED_PAGE_BYTES.min(self.feed_page_bytes * 2);
         }
         let outcome = StatementOutcome {
             latency: ctx.now.since(task.started_at),

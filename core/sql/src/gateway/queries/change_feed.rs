@@ -13,6 +13,11 @@
 //! The metadata service stores it, and holds back garbage collection of the table accordingly.
 //! A shard that has given its rows away is asked until the cursor has passed its last change.
 //!
+//! A consumer that has fallen behind could not read its whole backlog within a timeout, and would
+//! never catch up. Background work therefore reads a *page* at a time. If s0 stops at 12 above, the
+//! gateway ends the page at 12, and drops the later changes of s1. An index applies all pages
+//! in one transaction, so that a repeated refresh never takes it back to an earlier state.
+//!
 //! Within a commit, deletions come first, and a change of the primary key is a deletion and an
 //! insertion. A client can thus apply the changes by key, even if two rows have swapped keys.
 //!
@@ -71,6 +76,8 @@ enum Phase {
     /// The changes of these shards.
     ReadingChanges(Vec<usize>),
     Locking(LockBatch<()>),
+    /// The acknowledgements of the writes for a page, which ended at this timestamp.
+    WritingPage(Timestamp),
 }
 
 /// Asks the shards for the table's changes after `after`, up to the transaction's snapshot.
@@ -78,8 +85,24 @@ pub(crate) fn change_requests(
     table: &Table,
     shards: impl IntoIterator<Item = usize>,
     after: Timestamp,
+    max_bytes: u64,
 ) -> ShardRequests {
-    to_shards(shards, &ShardRequest::Changes { table: table.name.clone(), after })
+    to_shards(shards, &ShardRequest::Changes { table: table.name.clone(), after, max_bytes })
+}
+
+/// Cuts all responses at the earliest commit after which a shard has more, and returns that.
+fn align_pages(responses: &mut [ShardResponse]) -> Option<Timestamp> {
+    let page_ends = responses.iter().filter_map(|response| match response {
+        ShardResponse::Changes { changes, has_more: true, .. } => Some(changes.last()?.timestamp),
+        _ => None,
+    });
+    let end = page_ends.min()?;
+    for response in responses {
+        if let ShardResponse::Changes { changes, .. } = response {
+            changes.retain(|change| change.timestamp <= end);
+        }
+    }
+    Some(end)
 }
 
 /// A change, and the shard that reported it.
@@ -293,6 +316,20 @@ impl FeedRead {
         JobState::ask(self.acknowledge(acknowledged), JobState::Feed(self))
     }
 
+    fn request_changes(
+        mut self: Box<Self>,
+        cx: &SessionContext<'_>,
+        cursor: Timestamp,
+    ) -> JobState {
+        let shards =
+            self.table.shards_changed_after(cursor, cx.statement_catalog().layout.shard_count());
+        let page_bytes = cx.gateway.feed_page_bytes.unwrap_or(u64::MAX);
+        let share = page_bytes.div_ceil(shards.len().max(1) as u64);
+        let requests = change_requests(&self.table, shards.iter().copied(), cursor, share);
+        self.phase = Phase::ReadingChanges(Vec::from_iter(shards));
+        JobState::send(requests, JobState::Feed(self))
+    }
+
     fn request_lock(mut self: Box<Self>, cx: &mut SessionContext<'_>) -> JobState {
         let mut batch = LockBatch::default();
         // All gateways must use the same shard for the lock, and the first always exists.
@@ -323,14 +360,10 @@ impl FeedRead {
                 }
                 // The reply has just advanced `oracle_time`, so it is not behind the cursor.
                 cx.session.txn.set_snapshot(cx.gateway.oracle_time);
-                let shards = self
-                    .table
-                    .shards_changed_after(cursor, cx.statement_catalog().layout.shard_count());
-                let requests = change_requests(&self.table, shards.iter().copied(), cursor);
-                self.phase = Phase::ReadingChanges(Vec::from_iter(shards));
-                JobState::send(requests, JobState::Feed(self))
+                self.request_changes(cx, cursor)
             }
             Phase::ReadingChanges(shards) => self.consume(cx, &shards, input.shards),
+            Phase::WritingPage(end) => self.request_changes(cx, end),
             Phase::Locking(batch) => {
                 let mut results = batch.results(input.shards);
                 match results.find(|result| !result.status.blockers.is_empty()) {
@@ -349,9 +382,11 @@ impl FeedRead {
         mut self: Box<Self>,
         cx: &mut SessionContext<'_>,
         shards: &[usize],
-        responses: Vec<ShardResponse>,
+        mut responses: Vec<ShardResponse>,
     ) -> JobState {
-        let acknowledge = self.acknowledge(cx.session.txn.snapshot);
+        let page_end = align_pages(&mut responses);
+        let acknowledge = self.acknowledge(page_end.unwrap_or(cx.session.txn.snapshot));
+
         match &mut self.consumer {
             Consumer::Client { feed, after } => {
                 let changes = merge_feeds(responses);
@@ -361,12 +396,20 @@ impl FeedRead {
                     commits.flat_map(|commit| commit_rows(feed, commit, shards)).collect();
                 let (columns, command_tag) =
                     (FETCH_COLUMNS.map(String::from).into(), format!("FETCH {}", rows.len()));
-                let done = JobState::Done(Reply { columns, rows, command_tag, ..Reply::default() });
+                let has_more = page_end.is_some();
+                let done = JobState::Done(Reply {
+                    columns,
+                    rows,
+                    command_tag,
+                    has_more,
+                    ..Reply::default()
+                });
                 if after.is_some() { done } else { JobState::ask(acknowledge, done) }
             }
             Consumer::Index { relocation, is_locked } => {
                 let (mut writes, done) = (WriteSet::default(), command_complete("REFRESH INDEX"));
-                if replay_changes(relocation, responses, &mut writes) == 0 {
+                let has_written = !cx.session.txn.participants.written.is_empty();
+                if replay_changes(relocation, responses, &mut writes) == 0 && !has_written {
                     return done;
                 }
                 // There is work to do, so take the lock and read the changes again under it.
@@ -379,6 +422,10 @@ impl FeedRead {
                     claim_keys: false,
                     commit: false,
                 });
+                if let Some(end) = page_end {
+                    self.phase = Phase::WritingPage(end);
+                    return JobState::send(requests, JobState::Feed(self));
+                }
                 // The cursor advances only after the commit. A crash in between is harmless,
                 // because the next refresh replays the same changes.
                 JobState::send(requests, JobState::commit(JobState::ask(acknowledge, done)))

@@ -104,7 +104,12 @@ impl JobRunner {
         }
         let requests = movement.relocations.iter().flat_map(|relocation| {
             let copied_at = self.progress.retained[&relocation.source.name];
-            change_requests(&relocation.source, relocation.donors.iter().copied(), copied_at)
+            change_requests(
+                &relocation.source,
+                relocation.donors.iter().copied(),
+                copied_at,
+                /* max_bytes */ u64::MAX,
+            )
         });
         JobState::send(requests.collect(), JobState::RunJob(Awaited::Changes))
     }

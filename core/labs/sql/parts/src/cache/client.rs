@@ -21,11 +21,12 @@ use super::key::Key;
 use super::protocol::{Event, Fill, Message, Query};
 use crate::shape::{Equalities, Operation, Shape};
 use crate::{Call, Part, PartContext, PartResult, Payload, first_request_id};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::ToString;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
+use shardlab_base::machine::Admission;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_placement::jump::jump;
 use shardlab_sql::Reply;
@@ -79,8 +80,8 @@ pub(super) struct Client {
     /// The reads that wait for a cache node. Each has a timer.
     reads: BTreeMap<u64, Read>,
     fetches: BTreeMap<u64, Fetch>,
-    /// Reads bypass these nodes until they answer a probe.
-    unresponsive: BTreeSet<NodeId>,
+    /// Reads bypass these nodes until they answer a probe. Each has the time of its next one.
+    unresponsive: BTreeMap<NodeId, Time>,
     invalidator: Invalidator,
 }
 
@@ -102,7 +103,7 @@ impl Client {
             last_id,
             reads: BTreeMap::new(),
             fetches: BTreeMap::new(),
-            unresponsive: BTreeSet::new(),
+            unresponsive: BTreeMap::new(),
         }
     }
 
@@ -121,12 +122,18 @@ impl Client {
     /// Asks the read's cache node. If that node is unresponsive, probes it and reads from the
     /// database.
     fn get(&mut self, id: u64, read: Read, cx: &mut PartContext<'_>) {
-        if self.unresponsive.contains(&read.node) {
-            cx.send(read.node, Message::Ping);
+        let timeout = cx.config.retransmit_timeout;
+        if let Some(probe_at) = self.unresponsive.get_mut(&read.node) {
+            // A probe for every read would keep an overloaded node as busy as the reads did.
+            if cx.now() >= *probe_at {
+                *probe_at = cx.now() + timeout;
+                cx.send(read.node, Message::Ping);
+            }
             return self.fetch(id, read, /* lease */ None, cx);
         }
-        cx.send(read.node, Message::Get { read: id, query: read.query.clone() });
-        cx.set_timer(id, cx.config.retransmit_timeout);
+        let get = Message::Get { read: id, query: read.query.clone() };
+        cx.send_with(read.node, get, Admission::NEW_WORK.within(timeout));
+        cx.set_timer(id, timeout);
         self.reads.insert(id, Read { awaits: Awaited::Reply, ..read });
     }
 
@@ -206,8 +213,9 @@ impl Part for Client {
             cx.trace(Event::Fetched(Rc::clone(fill)));
         }
         // A failed fetch also sends a set, without a fill, so that its lease is released.
-        if !self.unresponsive.contains(&read.node) {
-            cx.send(read.node, Message::Set { query: read.query, lease, fill });
+        if !self.unresponsive.contains_key(&read.node) {
+            let admission = Admission::default().within(cx.config.retransmit_timeout);
+            cx.send_with(read.node, Message::Set { query: read.query, lease, fill }, admission);
         }
     }
 
@@ -242,7 +250,7 @@ impl Part for Client {
         }
         let Some(read) = self.reads.remove(&id) else { return };
         if read.awaits == Awaited::Reply {
-            self.unresponsive.insert(read.node);
+            self.unresponsive.entry(read.node).or_insert(cx.now());
         }
         self.get(id, read, cx);
     }

@@ -272,7 +272,12 @@ impl Monitor {
                 Request::ReadCursor => cursor.read(),
                 Request::Promote => cursor.promote(),
             };
-            cx.query(sql, request.token());
+            match request {
+                // An overloaded shard sheds statements from the shared sessions like any client's.
+                // A busy source would then pass for a lost one, and its latest writes be discarded.
+                Request::Probe => cx.execute(/* session */ 0, sql, request.token()),
+                Request::ReadCursor | Request::Promote => cx.query(sql, request.token()),
+            }
         }
     }
 

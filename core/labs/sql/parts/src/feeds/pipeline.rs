@@ -130,6 +130,8 @@ pub(super) struct Pipeline {
     steps: VecDeque<Step>,
     /// The result of the latest fetch in timestamp order, which may fill several batches.
     fetched: Rc<[FetchedChange]>,
+    /// That fetch did not reach the end of the feed, so the next one follows without a pause.
+    has_more: bool,
     /// The position of the cursor, as this worker last read or wrote it.
     position: Timestamp,
     /// The position after the current batch.
@@ -158,6 +160,7 @@ impl Pipeline {
             cursor_table: subscription.cursor_table(&cx.config.options),
             steps: [Step::ProbeSource, Step::ReadCursor].into(),
             fetched: Rc::default(),
+            has_more: false,
             position: Timestamp::ZERO,
             target: Timestamp::ZERO,
             attempt: AttemptId(cx.now()),
@@ -236,6 +239,7 @@ impl Pipeline {
             Step::Fetch => {
                 let changes = rows.map(|row| FetchedChange::from_row(row));
                 self.fetched = changes.collect::<SqlResult<_>>()?;
+                self.has_more = reply.has_more;
                 if self.fetched.is_empty() && self.pending_reset(cx)?.is_none() {
                     self.sink.report(Health::Following, cx);
                 }
@@ -337,7 +341,7 @@ impl Pipeline {
         let unapplied = by_version.next().unwrap_or_default();
         let within_limit = &unapplied[..unapplied.len().min(self.batch_limit)];
         let Some(last) = within_limit.last() else {
-            self.steps.extend([Step::Sleep(self.subscription.poll), Step::Fetch]);
+            self.steps.extend(self.pause().into_iter().chain([Step::Fetch]));
             return Ok(());
         };
         // A cursor cannot point between changes with the same timestamp, so the batch takes all
@@ -346,6 +350,11 @@ impl Pipeline {
         let batch_len = unapplied.partition_point(|change| change.timestamp <= self.target);
         self.steps.push_back(Step::Execute("begin".into()));
         self.plan_commit([&unapplied[..batch_len]], last.version, cx)
+    }
+
+    /// The pause before the next fetch, unless changes are known to be waiting.
+    fn pause(&self) -> Option<Step> {
+        (!self.has_more).then_some(Step::Sleep(self.subscription.poll))
     }
 
     /// Looks up the subscription's feed, and fails unless it follows the source.
@@ -393,11 +402,7 @@ impl Pipeline {
         }
         self.steps.push_back(Step::Commit(rows.into()));
         if self.saving == CursorSaving::AtNextPoll {
-            self.steps.extend([
-                Step::Sleep(self.subscription.poll),
-                Step::AdvanceCursor,
-                Step::Fetch,
-            ]);
+            self.steps.extend(self.pause().into_iter().chain([Step::AdvanceCursor, Step::Fetch]));
         }
         Ok(())
     }

@@ -84,7 +84,7 @@ impl Payload for StepFailed {
 pub(super) struct Execution {
     spec: Rc<SagaSpec>,
     /// The number of the session, which is also the token of its statements and of its timer.
-    session: u32,
+    pub(super) session: u32,
     /// The condition that selects the saga's row.
     pub(super) key: String,
     /// The progress that the saga's row is expected to have.
