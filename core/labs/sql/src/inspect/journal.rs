@@ -9,7 +9,7 @@
 use super::calls::{Call, pair_calls};
 use super::closeup::{MAX_COLUMNS, MAX_STATEMENT_CHARS, abbreviate, format_cell};
 use crate::event::StatementResult;
-use crate::parts::{ClientId, is_cursor_table};
+use crate::parts::{PartId, is_cursor_table};
 use crate::waterfall::traced;
 use crate::{Process, SqlEvent};
 use alloc::collections::BTreeMap;
@@ -184,7 +184,8 @@ impl Journal {
     #[must_use]
     pub fn probe_answers(&self, shard: usize) -> Vec<u64> {
         let reads = self.exchanges_of(ExchangeKind::Read);
-        let probes = reads.filter(|read| read.shard == shard && ClientId::is_shared(&read.client));
+        let probes =
+            reads.filter(|read| read.shard == shard && PartId::of_session(&read.client).is_some());
         let mut answers: Vec<_> = probes.filter_map(|probe| probe.answered_at).collect();
         answers.sort_unstable();
         answers
