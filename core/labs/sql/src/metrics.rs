@@ -22,7 +22,7 @@ mod untested;
 use crate::event::{SqlEvent, StatementOutcome};
 use crate::hosting::observation::{self, ServerDisks};
 use crate::keywords::STATEMENT_METRICS;
-use crate::parts::Observers;
+use crate::parts::{Observers, ClusterState, Observation};
 use crate::service::{LogOutput, SqlService};
 use crate::{Message, Spec};
 use alloc::collections::BTreeSet;
@@ -169,9 +169,7 @@ impl SqlMetrics {
             let outcomes = ["commits", "rollbacks", "failed", "unknown-commits"].map(get);
             let requests: i64 =
                 outcomes.iter().flatten().map(|count| count.millionths / 1_000_000).sum();
-            let deferred: i64 =
-                self.parts.iter().map(|part| part.observer.deferred_rows(template)).sum();
-            value.millionths += deferred / requests.max(1);
+            value.millionths += self.parts.deferred_rows(template) / requests.max(1);
         }
         Some(value)
     }
@@ -470,13 +468,14 @@ fn sync_metrics(
     metrics
         .early_audits
         .sample_backlog(|| checkers.has_audit_backlog(&metrics.parts, cluster.now()));
-    for observer in metrics.parts.iter_mut() {
-        observer.inspect_pool_queues(&mut observation::queued_tasks(cluster), cluster.now());
-        observer.inspect(
-            cluster.node_table(),
-            &ServerDisks { cluster },
-            &metrics.transfer.geography,
-        );
+    if metrics.parts.iter().next().is_some() {
+        let state = ClusterState {
+            nodes: cluster.node_table(),
+            disks: &ServerDisks { cluster },
+            geography: &metrics.transfer.geography,
+            queued_tasks: &Vec::from_iter(observation::queued_tasks(cluster)),
+        };
+        metrics.parts.inspect(cluster.now(), state);
     }
 }
 
@@ -491,9 +490,7 @@ fn record_sent(metrics: &mut SqlMetrics, message: &Message, transmission: Transm
     }
     let in_workload = metrics.workload.has_traffic();
     if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
-        for observer in metrics.parts.iter_mut() {
-            observer.on_charge(transmission.sent, charge, &metrics.transfer.geography);
-        }
+        metrics.parts.notify(transmission.sent, Observation::Charged(charge, &metrics.transfer.geography));
     }
     for observer in metrics.parts.iter_mut() {
         observer.on_sent(&observation::sent_message(message), transmission);

@@ -94,7 +94,7 @@ pub fn revise(
 /// Whether any part depends on the placement of its tables.
 #[must_use]
 pub fn is_placement_fixed(deployed: &[Rc<Deployment>]) -> bool {
-    deployed.iter().any(|part| !part.spec.placed_tables().is_empty())
+    deployed.iter().any(|part| !part.footprint().placed_tables.is_empty())
 }
 
 /// The error for a statement that would move the rows of a table whose placement matters to a part.
@@ -107,7 +107,7 @@ pub(super) fn resharding_error(sql: &str, deployed: &[Rc<Deployment>]) -> Option
     let statement = &statements.first()?.statement;
     let moves_placed_rows = match statement {
         Statement::Reshard(ReshardAction::ShardBy(keys)) => {
-            let mut placed = deployed.iter().flat_map(|part| part.spec.placed_tables());
+            let mut placed = deployed.iter().flat_map(|part| part.footprint().placed_tables);
             placed.any(|name| keys.iter().any(|key| *name == *key.table.text))
         }
         // A split or merge applies to all tables, or to all those with the same sharding rule.
@@ -131,7 +131,7 @@ pub(super) fn private_relation_refusal(
         _ => return None,
     };
     deployed.iter().find_map(|part| {
-        let private = part.spec.private_relations();
+        let private = part.footprint().private_relations;
         let name = names.iter().find(|name| private.contains(&name.text))?;
         Some(format!("cannot {verb} \"{}\", because `{}` uses it", name.text, part.label()))
     })

@@ -221,7 +221,7 @@ impl PartContext<'_> {
     }
 
     /// Asks whether the writes to `table` that this node's parts deferred until `barrier` have
-    /// ended. If so, `Part::on_drained` follows at once. Otherwise the part must ask again later.
+    /// ended. If so, `Notice::Drained` follows at once. Otherwise the part must ask again later.
     pub(crate) fn drain(&mut self, table: &str, barrier: Time) {
         self.actions.push_back(Action::Drain { caller: self.part, table: table.into(), barrier });
     }

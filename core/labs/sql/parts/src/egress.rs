@@ -162,12 +162,7 @@ struct ChargeChecker {
     violation: Option<Verdict>,
 }
 
-impl Observer for ChargeChecker {
-    fn observe(&mut self, _: EventMeta, observation: Observation<'_>) {
-        // The part's only event is `Prices`.
-        self.is_in_effect |= matches!(observation, Observation::Own(_));
-    }
-
+impl ChargeChecker {
     fn on_charge(&mut self, sent: EventMeta, charge: Charge, geography: &Geography) {
         let Charge { from, to, price } = charge;
         let (from, to) = (&geography.names[from], &geography.names[to]);
@@ -181,6 +176,17 @@ impl Observer for ChargeChecker {
             let [price, declared] = [price, declared.price].map(format_price);
             let text = format!("{from} to {to} cost ${price} per GB, not ${declared}");
             self.violation = Some(Verdict::Violated(text, sent.seq));
+        }
+    }
+}
+
+impl Observer for ChargeChecker {
+    fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        match observation {
+            // The part's only event is `Prices`.
+            Observation::Own(_) => self.is_in_effect = true,
+            Observation::Charged(charge, geography) => self.on_charge(meta, charge, geography),
+            _ => {}
         }
     }
 

@@ -20,8 +20,8 @@ use crate::limits::Limits;
 use crate::prepared::PreparedStatements;
 use crate::takeover::Peers;
 use crate::{
-    Call, Caller, ClientId, Deployment, Impact, Node, Part, PartConfig, PartContext, PartEffect,
-    PartId, PartResult, Sql, admission,
+    Call, Caller, ClientId, Deployment, Impact, Node, Notice, Part, PartConfig, PartContext,
+    PartEffect, PartId, PartResult, PartView, Proposal, Sql, admission,
 };
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -32,7 +32,6 @@ use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::metadata::Metadata;
-use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{SqlError, SqlState};
 use shardlab_workload::ADMIN_CLIENT;
 
@@ -127,14 +126,14 @@ impl Host {
         }
     }
 
-    /// The unexpired entries of all caches on this node.
-    pub fn cached_results(&self, now: Time) -> Vec<crate::CachedResult<'_>> {
-        self.parts.values().flat_map(|part| part.cached_results(now)).collect()
-    }
-
-    /// The number of unexpired leases of all caches on this node.
-    pub fn cache_leases(&self, now: Time) -> usize {
-        self.parts.values().map(|part| part.cache_leases(now)).sum()
+    /// The contents of all parts on this node.
+    pub fn view(&self, now: Time) -> PartView<'_> {
+        let mut all = PartView::default();
+        for view in self.parts.values().map(|part| part.view(now)) {
+            all.results.extend(view.results);
+            all.has_lease |= view.has_lease;
+        }
+        all
     }
 
     pub fn part_count(&self) -> usize {
@@ -186,7 +185,7 @@ impl Host {
             self.start(deployment, process);
             // Parts are deployed on `clients` first, so a part that it lacks has run there before.
             if process.id() == self.config.clients {
-                self.with_part(part, process, |state, cx| state.on_recovery(cx));
+                self.with_part(part, process, |state, cx| state.on_notice(Notice::Recovered, cx));
                 if UNRECOVERABLE.contains(&deployment.kind().command.keyword) {
                     self.lost_part = Some(Rc::clone(deployment));
                 }
@@ -213,11 +212,11 @@ impl Host {
             if new.spec.is_blocked_by(impact, catalog) {
                 return Some(impact.deployment_refusal());
             }
-            self.find_conflict(|state| state.conflict_after(impact, new))
+            self.find_conflict(new, Some(impact))
         };
         // A statement that this node has sent may not have become a job yet.
         let running = self.running_ddl.values().flatten().find_map(refusal);
-        running.or_else(|| self.find_conflict(|state| state.conflict(new))).or_else(|| {
+        running.or_else(|| self.find_conflict(new, /* after */ None)).or_else(|| {
             if let Some(metadata) = metadata {
                 return admission::job_impacts(metadata).find_map(|impact| refusal(&impact));
             }
@@ -228,14 +227,12 @@ impl Host {
         })
     }
 
-    /// Describes the first conflict that `conflict_of` finds in a running part.
-    fn find_conflict(
-        &self,
-        conflict_of: impl Fn(&dyn Part) -> Option<&'static str>,
-    ) -> Option<String> {
+    /// Describes the first objection of a running part to `other`.
+    fn find_conflict(&self, other: &Deployment, after: Option<&Impact>) -> Option<String> {
         self.parts.iter().find_map(|(position, state)| {
             let deployment = self.deployments.get(usize::from(position.part.0))?;
-            Some(deployment.describe_as_conflict(conflict_of(&**state)?))
+            let reason = state.objection(Proposal::Part { other, after })?;
+            Some(deployment.describe_as_conflict(&reason))
         })
     }
 
@@ -244,8 +241,8 @@ impl Host {
     pub fn on_setup_started(&mut self) {
         self.placed_before_setup.clone_from(&self.deployments);
         self.placed_before_setup.retain(|part| {
-            let private = part.spec.private_relations();
-            let mut tables = part.spec.placed_tables().into_iter();
+            let private = part.footprint().private_relations;
+            let mut tables = part.footprint().placed_tables.into_iter();
             tables.all(|name| private.contains(&name) || self.catalog.table(&name).is_some())
         });
     }
@@ -292,12 +289,8 @@ impl Host {
         let refusal = admission::private_relation_refusal(statement, &self.deployments)
             .or_else(|| impacts.iter().find_map(|impact| self.impact_refusal(impact)));
         let refusal = refusal.or_else(|| {
-            self.parts.values().find_map(|part| match statement {
-                Statement::AlterTable(alter) => part.alter_conflict(alter),
-                Statement::Drop(drop) => part.drop_conflict(drop),
-                Statement::Truncate(truncate) => part.truncate_conflict(truncate, bypasses_parts),
-                _ => None,
-            })
+            let proposal = Proposal::SchemaChange { statement, bypasses_parts };
+            self.parts.values().find_map(|part| part.objection(proposal))
         });
         if let Some(reason) = refusal {
             return Err(SqlError::new(SqlState::FeatureNotSupported, reason));
@@ -316,8 +309,8 @@ impl Host {
             if is_broken {
                 return Some(impact.refusal(&deployment.label()));
             }
-            let mut others = self.parts.values();
-            let reason = others.find_map(|other| other.conflict_after(impact, deployment))?;
+            let proposal = Proposal::Part { other: deployment, after: Some(impact) };
+            let reason = self.parts.values().find_map(|part| part.objection(proposal))?;
             let is_active =
                 (is_in_force && !deployment.is_tombstone) || deployment.has_background_work();
             is_active.then(|| format!("{}, and {reason}", impact.refusal(&deployment.label())))
@@ -374,7 +367,7 @@ impl Host {
         };
         let part = PartId(index as u16);
         self.retired.insert(part);
-        self.with_part(part, process, |state, cx| state.on_retired(cx));
+        self.with_part(part, process, |state, cx| state.on_notice(Notice::Retired, cx));
         let limits = Rc::make_mut(&mut self.limits);
         limits.pool.take_if(|pool| pool.part == part);
         limits.retry.take_if(|retry| *retry == part);
@@ -523,7 +516,9 @@ impl Host {
                 Action::Locate(session, region) => return Some(Output::Locate(session, region)),
                 Action::Drain { caller, table, barrier } => {
                     if self.poll_drained(&table, barrier, process) {
-                        self.with_part(caller, process, |state, cx| state.on_drained(cx));
+                        self.with_part(caller, process, |state, cx| {
+                            state.on_notice(Notice::Drained, cx)
+                        });
                     }
                 }
                 Action::Execute { session, sql, caller } => {

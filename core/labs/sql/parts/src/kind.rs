@@ -6,7 +6,7 @@
 //! The crate root defines *part*.
 
 use crate::bugs::PartBug;
-use crate::{KINDS, PartSpec};
+use crate::{Footprint, KINDS, PartSpec};
 use alloc::rc::Rc;
 use alloc::string::String;
 use core::hash::{Hash, Hasher};
@@ -168,6 +168,11 @@ impl Deployment {
     /// Whether the part changes tables on its own schedule, rather than in response to writes.
     pub fn has_own_schedule(&self) -> bool {
         self.kind().background_work == BackgroundWork::Unmeasured
+    }
+
+    #[must_use]
+    pub fn footprint(&self) -> Footprint<'_> {
+        self.spec.footprint(&self.name)
     }
 
     /// The keyword and the name, as in `cache posts`.

@@ -129,7 +129,9 @@ pub use host::{Host, Output};
 pub use kind::{BackgroundWork, Deployment, OptionHelp, PartKind};
 pub use migration::migration_source;
 pub use node::{Node, PartEffect, RunsParts};
-pub use observer::{Observation, Observer, Status, StatusLine, Verdict};
+pub use observer::{
+    ClusterState, Observation, Observer, ObserverView, Status, StatusLine, Verdict,
+};
 pub use observers::{ObservedPart, Observers};
 pub use quoted_sql::parse_quoted_sql;
 pub use session::ClientId;
@@ -150,8 +152,7 @@ use shardlab_base::hash::StableHasher;
 use shardlab_base::text::{ParseResult, Reader};
 use shardlab_base::{Duration, MessageClass, NodeId, Time};
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::parse::schema::{AlterTable, Truncate};
-use shardlab_sql::parse::statement::DropStatement;
+use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::shard::ValueVisitor;
 
 /// Every kind of part. A statement passes through the deployed parts in this order.
@@ -224,40 +225,9 @@ pub trait PartSpec: Debug {
         None
     }
 
-    /// The table that the background work of the part called `name` changes, apart from the tables
-    /// in its `user_statements`. Most parts are named after that table, hence the default.
-    fn written_table<'a>(&'a self, name: &'a str) -> Option<&'a str> {
-        Some(name)
-    }
-
-    /// The table whose changes give background work to the part called `name`.
-    fn source_table<'a>(&'a self, name: &'a str) -> &'a str {
-        name
-    }
-
-    /// The SQL that a worker runs on the scenario's columns. It may have parameters such as `:id`.
-    fn user_statements(&self) -> Vec<&String> {
-        Vec::new()
-    }
-
-    /// The column from which the part counts the age of rows, if it expires them one by one.
-    fn expiry_column(&self) -> Option<&str> {
-        None
-    }
-
-    /// The column whose values the part copies to a new column of the same table.
-    fn migrated_column(&self) -> Option<&str> {
-        None
-    }
-
-    /// The table of which the part keeps a copy that may replace it.
-    fn copied_table(&self) -> Option<&str> {
-        None
-    }
-
-    /// How long the copied table must be unavailable before its copy replaces it, for display.
-    fn promotion_timeout(&self) -> Option<Duration> {
-        None
+    /// The tables and columns that the part called `name` uses.
+    fn footprint<'a>(&'a self, name: &'a str) -> Footprint<'a> {
+        Footprint::of_table(name)
     }
 
     /// Whether this effect of a schema change would stop the part, or make its results wrong.
@@ -271,16 +241,6 @@ pub trait PartSpec: Debug {
         self.is_broken_by(impact, catalog)
     }
 
-    /// The tables and change feeds that record the part's progress, which nobody else may change.
-    fn private_relations(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    /// The tables that must stay on the machines where the scenario has placed them.
-    fn placed_tables(&self) -> Vec<String> {
-        Vec::new()
-    }
-
     /// Called on every application node, and again after it restarts. `None` if the part has no
     /// role there.
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>>;
@@ -290,6 +250,69 @@ pub trait PartSpec: Debug {
 
     /// Adds the settings that gateways enforce on this node's statements.
     fn add_limits(&self, _limits: &mut limits::Limits, _cx: &mut PartContext<'_>) {}
+}
+
+/// The tables and columns that a part uses. Other parts and the checkers learn from this how the
+/// part affects them, without knowing its kind.
+#[derive(Clone, Debug, Default)]
+pub struct Footprint<'a> {
+    /// The table whose changes give the part background work.
+    pub source_table: &'a str,
+    /// The table that this work changes, apart from the tables in `statements`.
+    pub written_table: Option<&'a str>,
+    /// The SQL that a worker runs on the scenario's columns. It may have parameters such as `:id`.
+    pub statements: Vec<&'a str>,
+    /// The column from which the part counts the age of rows, if it expires them one by one.
+    pub age_column: Option<&'a str>,
+    /// The column that the part replaces with a new one.
+    pub replaced_column: Option<&'a str>,
+    /// Set if the written table is a copy, which replaces the source after an outage of this length.
+    pub replaces_source_after: Option<Duration>,
+    /// The tables and change feeds that record the part's progress, which nobody else may change.
+    pub private_relations: Vec<String>,
+    /// The tables that must stay on the machines where the scenario has placed them.
+    pub placed_tables: Vec<String>,
+}
+
+impl<'a> Footprint<'a> {
+    /// Most parts use only the table after which they are named.
+    fn of_table(name: &'a str) -> Self {
+        Self { source_table: name, written_table: Some(name), ..Self::default() }
+    }
+
+    /// The source table, if a copy may replace it.
+    fn copied_table(&self) -> Option<&'a str> {
+        self.replaces_source_after.map(|_| self.source_table)
+    }
+}
+
+/// A change to the cluster, to which a running part can object.
+#[derive(Clone, Copy, Debug)]
+pub enum Proposal<'a> {
+    /// Another part is to run beside this one, either now or once a schema change has taken effect.
+    Part { other: &'a Deployment, after: Option<&'a Impact> },
+    /// A DDL statement. Unless it bypasses the parts, as a script's does, they can intercept it.
+    SchemaChange { statement: &'a Statement, bypasses_parts: bool },
+}
+
+/// News from the host about a part's own life.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Notice {
+    /// The part has been changed or removed, and is offered no more statements.
+    Retired,
+    /// The part has lost its earlier state in a crash. This comes right after [`PartSpec::start`],
+    /// only on the node `clients`, and only if the part ran there before.
+    Recovered,
+    /// The part's call of `PartContext::drain` has succeeded.
+    Drained,
+}
+
+/// The unexpired contents of a part's memory on one node.
+#[derive(Default)]
+pub struct PartView<'p> {
+    pub results: Vec<CachedResult<'p>>,
+    /// Some client holds the right to fill a missing result.
+    pub has_lease: bool,
 }
 
 /// A write with an unknown outcome may still commit after its error has been returned, so it counts
@@ -304,14 +327,9 @@ pub trait Part: DynClone + Debug {
         Some(call)
     }
 
-    /// The unexpired results that the part holds in this node's memory, for display.
-    fn cached_results(&self, _now: Time) -> Vec<CachedResult<'_>> {
-        Vec::new()
-    }
-
-    /// The number of unexpired cache leases that this node has granted, for display.
-    fn cache_leases(&self, _now: Time) -> usize {
-        0
+    /// The contents of this node's memory, for display.
+    fn view(&self, _now: Time) -> PartView<'_> {
+        PartView::default()
     }
 
     /// The table on which the part must see every statement, or else results would be wrong.
@@ -320,13 +338,8 @@ pub trait Part: DynClone + Debug {
         None
     }
 
-    /// Like [`PartSpec::conflict`], for a setting that the part has inferred since its deployment.
-    fn conflict(&self, _other: &Deployment) -> Option<&'static str> {
-        None
-    }
-
-    /// The conflict with `other` that would arise once `impact` has taken effect.
-    fn conflict_after(&self, _impact: &Impact, _other: &Deployment) -> Option<&'static str> {
+    /// The reason for refusing a change, given what the part has learned since its deployment.
+    fn objection(&self, _proposal: Proposal<'_>) -> Option<String> {
         None
     }
 
@@ -335,28 +348,7 @@ pub trait Part: DynClone + Debug {
         false
     }
 
-    /// The reason for refusing `alter`, if a side table would no longer match its base table.
-    fn alter_conflict(&self, _alter: &AlterTable) -> Option<String> {
-        None
-    }
-
-    /// The reason for refusing a DROP that would lose this part's data, or leave it behind.
-    fn drop_conflict(&self, _drop: &DropStatement) -> Option<String> {
-        None
-    }
-
-    /// The reason for refusing a TRUNCATE. Unless it bypasses the parts, as a script's does, this
-    /// part can intercept it like a DELETE.
-    fn truncate_conflict(&self, _truncate: &Truncate, _bypasses_parts: bool) -> Option<String> {
-        None
-    }
-
-    /// Tells the part that it has been changed or removed, and is offered no more statements.
-    fn on_retired(&mut self, _cx: &mut PartContext<'_>) {}
-
-    /// Tells the part that it has lost its earlier state in a crash. This is called right after
-    /// [`PartSpec::start`], only on the node `clients`, and only if the part ran there before.
-    fn on_recovery(&mut self, _cx: &mut PartContext<'_>) {}
+    fn on_notice(&mut self, _notice: Notice, _cx: &mut PartContext<'_>) {}
 
     /// Precedes every successful result on this node, for a part that derives state from the
     /// catalog. The version never decreases. Other parts simply read `PartContext::catalog`.
@@ -375,9 +367,6 @@ pub trait Part: DynClone + Debug {
     fn poll_drained(&mut self, _table: &str, _barrier: Time, _cx: &mut PartContext<'_>) -> bool {
         true
     }
-
-    /// Reports the success of the part's call of `PartContext::drain`.
-    fn on_drained(&mut self, _cx: &mut PartContext<'_>) {}
 
     /// Fires the timer that the part set with this token.
     fn on_timer(&mut self, _token: u64, _cx: &mut PartContext<'_>) {}

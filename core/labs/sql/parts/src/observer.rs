@@ -13,6 +13,7 @@ use crate::limits::TokenLevel;
 use crate::limits::pool::QueuedTask;
 use crate::limits::throttle::Throttle;
 use crate::{AppliedRequest, Disks, Payload, SentMessage, Tables};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -36,7 +37,7 @@ use shardlab_workload::TrafficEvent;
 pub(super) const STALL_TIME: Duration = Duration::seconds(2);
 
 /// Something that happened in the run, as it is presented to one observer.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy)]
 pub enum Observation<'a> {
     /// An event of the observed part.
     Own(&'a dyn Payload),
@@ -64,8 +65,42 @@ pub enum Observation<'a> {
     Acknowledged(&'a TxnTrace),
     /// A scripted statement has succeeded, and may have committed its transaction.
     ScriptSucceeded(&'a TxnTrace),
+    /// A state that the controllers have stored. It precedes any `Catalog` from it.
+    Metadata(&'a Metadata),
+    /// The event's message is charged as traffic between regions.
+    Charged(Charge, &'a Geography),
+    /// The state of the cluster after each event and fault.
+    Cluster(ClusterState<'a>),
+    /// At deployment, the observer of each earlier version of the part.
+    Predecessor(&'a dyn Any),
+    /// The part has been changed or removed, and only finishes its work from now on.
+    Retired,
     /// Any other event, which shows only that time has passed.
     Other,
+}
+
+/// The state that the trace does not show.
+#[derive(Clone, Copy)]
+pub struct ClusterState<'a> {
+    pub nodes: &'a NodeTable,
+    pub disks: &'a dyn Disks,
+    pub geography: &'a Rc<Geography>,
+    /// The tasks that wait for a pooled connection. The trace shows a wait only when it ends.
+    pub queued_tasks: &'a [QueuedTask],
+}
+
+/// The state of a part that the lab draws, or adds to its own metrics.
+#[derive(Clone, Copy, Debug)]
+pub enum ObserverView<'a> {
+    Buffer {
+        /// The node that holds the buffer, once it has accepted a write.
+        worker: Option<NodeId>,
+        /// The rows, in millionths, that were written later on behalf of each kind of request.
+        deferred_rows: &'a BTreeMap<Rc<str>, i64>,
+    },
+    Throttle(Throttle),
+    /// The retries that a retry policy has saved up.
+    RetryBudget(TokenLevel),
 }
 
 /// The outcome of checking an invariant. The variants are ordered by severity, so the maximum of
@@ -117,19 +152,6 @@ pub trait Observer: Any + DynClone + Debug {
     /// Sees every message. Those of Raft are only summaries.
     fn on_sent(&mut self, _message: &SentMessage<'_>, _transmission: Transmission) {}
 
-    /// Sees each state that the controllers store, before any `Observation::Catalog` from it.
-    fn on_metadata(&mut self, _meta: EventMeta, _metadata: &Metadata) {}
-
-    /// Sees each charge for traffic between regions.
-    fn on_charge(&mut self, _sent: EventMeta, _charge: Charge, _geography: &Geography) {}
-
-    /// Sees the nodes and their disks after each event and fault.
-    fn inspect(&mut self, _nodes: &NodeTable, _disks: &dyn Disks, _geography: &Rc<Geography>) {}
-
-    /// Sees the tasks that wait for a pooled connection, after each event and fault. The trace
-    /// shows a wait only when it ends.
-    fn inspect_pool_queues(&mut self, _queued: &mut dyn Iterator<Item = QueuedTask>, _now: Time) {}
-
     /// A shard's share of a commit on one of the part's own sessions. It precedes the
     /// `Observation::Committed` of the same share. Changes to a reference table are reported for
     /// the first shard only.
@@ -138,12 +160,6 @@ pub trait Observer: Any + DynClone + Debug {
     /// Offers the committed rows at deployment, after each schema change and after the promotion
     /// of a standby. No row event shows the effects of these.
     fn reload_rows(&mut self, _tables: Tables<'_>) {}
-
-    /// Learns that the part has been changed or removed, and only finishes its work from now on.
-    fn on_retired(&mut self, _now: Time) {}
-
-    /// Sees, at deployment, the observer of each earlier version of the part.
-    fn on_predecessor(&mut self, _predecessor: &dyn Any) {}
 
     /// Checks and then drops the records that are no longer needed (see `pruning`).
     fn prune(&mut self, _tables: Tables<'_>) {}
@@ -162,19 +178,9 @@ pub trait Observer: Any + DynClone + Debug {
         0
     }
 
-    /// The rows, in millionths, that the part wrote later on behalf of the workload's requests, as
-    /// a buffer does. `template` selects one named kind of request, and `None` selects all.
-    fn deferred_rows(&self, _template: Option<&str>) -> i64 {
-        0
-    }
-
-    /// Whether the part may still delete some of the stored rows once they are old enough.
-    fn has_rows_to_expire(&self, _: Tables<'_>) -> bool {
-        false
-    }
-
-    /// Whether the part has yet to process rows that predate it, which no backlog metric counts.
-    fn is_backfilling(&self) -> bool {
+    /// Whether the part has work left that no backlog metric counts, such as rows that predate it,
+    /// or rows that it will delete once they are old enough.
+    fn has_uncounted_work(&self, _: Tables<'_>) -> bool {
         false
     }
 
@@ -195,18 +201,8 @@ pub trait Observer: Any + DynClone + Debug {
     /// Up to five lines for the part's card on the page.
     fn status(&self, now: Time) -> Status;
 
-    /// The node that holds a write buffer, once it has accepted a write, for display.
-    fn buffering_worker(&self) -> Option<NodeId> {
-        None
-    }
-
-    /// The settings of a throttle, for display.
-    fn throttle(&self) -> Option<Throttle> {
-        None
-    }
-
-    /// The retries that a retry policy with a budget has saved up, for display.
-    fn retry_budget(&self) -> Option<TokenLevel> {
+    /// The state that the lab's pictures and metrics need beyond `status` and `metric`.
+    fn view(&self) -> Option<ObserverView<'_>> {
         None
     }
 }

@@ -10,8 +10,8 @@ use crate::pruning::{PRUNING_INTERVAL, RETENTION};
 use crate::tables::is_repeated_report;
 use crate::versions::Versions;
 use crate::{
-    AppliedRequest, ClientId, Deployment, Observation, Observer, PartId, Payload, Redirected,
-    Tables, Verdict,
+    AppliedRequest, ClientId, ClusterState, Deployment, Observation, Observer, ObserverView,
+    PartId, Payload, Redirected, Tables, Verdict,
 };
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
@@ -58,6 +58,13 @@ pub struct ObservedPart {
 }
 
 impl ObservedPart {
+    /// The node that holds the part's write buffer, if it has one that has accepted a write.
+    #[must_use]
+    pub fn buffering_worker(&self) -> Option<NodeId> {
+        let ObserverView::Buffer { worker, .. } = self.observer.view()? else { return None };
+        worker
+    }
+
     /// Whether the part has work left from the workload's writes, or may still get some.
     fn has_pending_writes(&self, tables: Tables<'_>) -> bool {
         let metric = |keyword: &str| self.observer.metric(keyword, tables.now());
@@ -130,14 +137,14 @@ impl Observers {
             observer.observe(meta, Observation::OtherPart(&**redirection));
         }
         for earlier in self.parts.iter().filter(|part| part.deployment.is_same_part(deployment)) {
-            observer.on_predecessor(&*earlier.observer);
+            observer.observe(meta, Observation::Predecessor(&*earlier.observer));
         }
         let predecessor =
             self.parts.iter_mut().rfind(|part| part.deployment.is_same_part(deployment));
         let is_successor = predecessor.is_some();
         if let Some(part) = predecessor {
             part.is_in_force = false;
-            part.observer.on_retired(meta.at);
+            part.observer.observe(meta, Observation::Retired);
         }
         self.parts.push(ObservedPart {
             deployment: Rc::clone(deployment),
@@ -228,7 +235,7 @@ impl Observers {
 
     /// Reports the state that the controllers have stored, and its catalog if that is new.
     pub fn report_metadata(&mut self, meta: EventMeta, metadata: &Metadata) {
-        self.iter_mut().for_each(|observer| observer.on_metadata(meta, metadata));
+        self.notify(meta, Observation::Metadata(metadata));
         let catalog = &metadata.catalog;
         if catalog.version > self.catalog.version {
             self.catalog = Rc::clone(catalog);
@@ -239,6 +246,25 @@ impl Observers {
 
     pub fn on_fault(&mut self, node: NodeId, at: Time, fault: Fault) {
         self.notify(EventMeta { at, seq: self.last_seq, node }, Observation::Fault(fault));
+    }
+
+    /// Shows the observers the state that the latest event or fault has left.
+    pub fn inspect(&mut self, at: Time, state: ClusterState<'_>) {
+        // The state belongs to no particular node.
+        let meta = EventMeta { at, seq: self.last_seq, node: NodeId(0) };
+        self.notify(meta, Observation::Cluster(state));
+    }
+
+    /// The rows, in millionths, that parts wrote later on behalf of the workload's requests.
+    /// `template` selects one named kind of request, and `None` selects all.
+    pub fn deferred_rows(&self, template: Option<&str>) -> i64 {
+        let buffers = self.iter().filter_map(|part| match part.observer.view()? {
+            ObserverView::Buffer { deferred_rows, .. } => Some(deferred_rows),
+            _ => None,
+        });
+        let selected =
+            buffers.flatten().filter(|(kind, _)| template.is_none_or(|name| ***kind == *name));
+        selected.map(|(_, rows)| rows).sum()
     }
 
     /// Offers the committed rows to the observers, if something has changed them without row
@@ -261,7 +287,7 @@ impl Observers {
         self.parts.iter_mut().map(|part| &mut part.observer)
     }
 
-    fn notify(&mut self, meta: EventMeta, observation: Observation<'_>) {
+    pub fn notify(&mut self, meta: EventMeta, observation: Observation<'_>) {
         self.iter_mut().for_each(|observer| observer.observe(meta, observation));
     }
 
@@ -319,11 +345,10 @@ impl Observers {
         tables: Tables<'_>,
         is_selected: impl Fn(&Deployment) -> bool,
     ) -> bool {
-        self.parts.iter().filter(|part| is_selected(&part.deployment)).any(|part| {
-            part.has_pending_writes(tables)
-                || part.observer.is_backfilling()
-                || part.observer.has_rows_to_expire(tables)
-        })
+        self.parts
+            .iter()
+            .filter(|part| is_selected(&part.deployment))
+            .any(|part| part.has_pending_writes(tables) || part.observer.has_uncounted_work(tables))
     }
 
     /// The most severe verdict of the parts that have the invariant. The versions of a changed

@@ -267,7 +267,7 @@ impl Journal {
                 });
             }
             SqlEvent::Deployed(part) if !part.is_tombstone => {
-                let timeout = part.spec.promotion_timeout().map(|timeout| timeout.0);
+                let timeout = part.footprint().replaces_source_after.map(|timeout| timeout.0);
                 self.promotion_timeout = self.promotion_timeout.or(timeout);
                 self.has_residency_rule |= part.kind().command.keyword == RESIDENCY_COMMAND;
             }

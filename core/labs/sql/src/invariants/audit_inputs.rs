@@ -59,15 +59,15 @@ impl<'c> AuditInputs<'c> {
         let foreign_keys = self.tables().flat_map(|table| &table.foreign_keys);
         let mut sources: BTreeSet<&str> = foreign_keys.map(|key| &*key.referenced_table).collect();
         for part in parts.iter().filter(|part| self.may_be_changed_by(part)) {
-            sources.extend(named_tables(part.spec.source_table(&part.name), self.catalog));
+            sources.extend(named_tables(part.footprint().source_table, self.catalog));
         }
         sources
     }
 
     pub(super) fn may_be_changed_by(&self, part: &Deployment) -> bool {
         let names_input = |sql: &str| !named_tables(sql, self.catalog).is_disjoint(&self.names);
-        part.spec.written_table(&part.name).is_some_and(names_input)
-            || part.spec.user_statements().iter().any(|sql| names_input(sql))
+        part.footprint().written_table.is_some_and(names_input)
+            || part.footprint().statements.iter().any(|sql| names_input(sql))
     }
 
     pub(super) fn has_async_index(&self) -> bool {

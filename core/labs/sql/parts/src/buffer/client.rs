@@ -19,8 +19,8 @@ use super::BufferSpec;
 use super::protocol::{Counter, Event, Increment, Message};
 use crate::shape::Operation;
 use crate::{
-    Call, ClientId, IN_DOUBT_TICKS, Impact, ImpactKind, Part, PartContext, PartResult, Payload,
-    first_request_id,
+    Call, ClientId, IN_DOUBT_TICKS, Impact, ImpactKind, Notice, Part, PartContext, PartResult,
+    Payload, first_request_id,
 };
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -312,13 +312,15 @@ impl Part for Client {
         self.needed_columns.are_broken_by(impact, &self.spec.table, catalog)
     }
 
-    fn on_recovery(&mut self, cx: &mut PartContext<'_>) {
-        self.drained_below = 0;
-        self.drain_forgotten_increments(cx);
-    }
-
-    fn on_retired(&mut self, cx: &mut PartContext<'_>) {
-        cx.set_timer(RETIREMENT_TIMER, cx.config.tick);
+    fn on_notice(&mut self, notice: Notice, cx: &mut PartContext<'_>) {
+        match notice {
+            Notice::Recovered => {
+                self.drained_below = 0;
+                self.drain_forgotten_increments(cx);
+            }
+            Notice::Retired => cx.set_timer(RETIREMENT_TIMER, cx.config.tick),
+            Notice::Drained => {}
+        }
     }
 
     fn on_timer(&mut self, id: u64, cx: &mut PartContext<'_>) {

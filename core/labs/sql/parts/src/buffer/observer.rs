@@ -35,7 +35,7 @@ use crate::observer::{MetricLine, STALL_TIME, status_of_metrics};
 use crate::pruning::{IN_DOUBT_RETENTION, RecentMap, prune_log};
 use crate::shape::predicate;
 use crate::tables::is_repeated_report;
-use crate::{Observation, Observer, Redirected, Status, Tables, Verdict};
+use crate::{Observation, Observer, ObserverView, Redirected, Status, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -466,16 +466,13 @@ impl Observer for BufferObserver {
         })
     }
 
-    fn buffering_worker(&self) -> Option<NodeId> {
-        self.worker
+    fn view(&self) -> Option<ObserverView<'_>> {
+        let deferred_rows = &self.costs.charged_millionths;
+        Some(ObserverView::Buffer { worker: self.worker, deferred_rows })
     }
 
     fn metric_weight(&self, keyword: &str) -> u64 {
         if keyword == "writes-per-flush" { self.flushes } else { 0 }
-    }
-
-    fn deferred_rows(&self, template: Option<&str>) -> i64 {
-        self.costs.written_rows(template)
     }
 
     fn has_doubt(&self, now: Time) -> bool {

@@ -21,7 +21,7 @@ pub(super) struct WriteCosts {
     /// The template of each accepted increment, by its ID.
     increment_templates: RecentMap<u64, Rc<str>>,
     /// The rows charged to each template, in millionths of a row.
-    charged_millionths: BTreeMap<Rc<str>, i64>,
+    pub(super) charged_millionths: BTreeMap<Rc<str>, i64>,
 }
 
 impl WriteCosts {
@@ -49,14 +49,6 @@ impl WriteCosts {
             if let Some(template) = self.increment_templates.get(&increment.id) {
                 *self.charged_millionths.entry(Rc::clone(template)).or_default() += share;
             }
-        }
-    }
-
-    /// The rows, in millionths, that have been charged to one template, or to all for `None`.
-    pub(super) fn written_rows(&self, template: Option<&str>) -> i64 {
-        match template {
-            Some(name) => self.charged_millionths.get(name).copied().unwrap_or(0),
-            None => self.charged_millionths.values().sum(),
         }
     }
 }

@@ -13,10 +13,9 @@ use super::key::Written;
 use super::protocol::{Event, Fill, Message, Query};
 use super::{CacheSpec, Eviction};
 use crate::bugs::PartBug;
-use crate::{Part, PartContext, Payload};
+use crate::{Part, PartContext, PartView, Payload};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
-use alloc::vec::Vec;
 use core::fmt::Display;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_sql::Reply;
@@ -158,19 +157,16 @@ impl Server {
 }
 
 impl Part for Server {
-    fn cached_results(&self, now: Time) -> Vec<CachedResult<'_>> {
+    fn view(&self, now: Time) -> PartView<'_> {
         let live = self.entries.values().filter(|entry| entry.expires_at > now);
-        live.map(|entry| CachedResult {
+        let results = live.map(|entry| CachedResult {
             key: &entry.fill.key,
             reply: &entry.fill.reply,
             ttl: self.spec.ttl,
             expires_at: entry.expires_at,
-        })
-        .collect()
-    }
-
-    fn cache_leases(&self, now: Time) -> usize {
-        self.leases.values().filter(|lease| lease.expires_at > now).count()
+        });
+        let has_lease = self.leases.values().any(|lease| lease.expires_at > now);
+        PartView { results: results.collect(), has_lease }
     }
 
     fn on_message(&mut self, from: NodeId, message: &dyn Payload, cx: &mut PartContext<'_>) {

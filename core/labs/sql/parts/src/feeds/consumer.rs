@@ -19,8 +19,8 @@ use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::shape::identifier;
 use crate::usage::{Relations, Usage};
 use crate::{
-    ClusterOptions, Deployment, Impact, ImpactKind, Observer, Part, PartContext, PartKind,
-    PartSpec, Sql, parse_quoted_sql, unhandled_option,
+    ClusterOptions, Deployment, Footprint, Impact, ImpactKind, Observer, Part, PartContext,
+    PartKind, PartSpec, Sql, parse_quoted_sql, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -237,12 +237,13 @@ impl Sink for Consumer {
 }
 
 impl PartSpec for Consumer {
-    fn written_table(&self, _: &str) -> Option<&str> {
-        None
-    }
-
-    fn source_table(&self, _: &str) -> &str {
-        &self.subscription.source
+    fn footprint<'a>(&'a self, _: &'a str) -> Footprint<'a> {
+        Footprint {
+            source_table: &self.subscription.source,
+            statements: self.statements.iter().map(String::as_str).collect(),
+            private_relations: self.subscription.private_relations().into(),
+            ..Footprint::default()
+        }
     }
 
     fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
@@ -251,15 +252,11 @@ impl PartSpec for Consumer {
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
         if *other.name == *self.subscription.source
-            && other.spec.migrated_column().is_some_and(|old| self.read_columns.contains(old))
+            && other.footprint().replaced_column.is_some_and(|old| self.read_columns.contains(old))
         {
             return Some("the migration would drop a column that the consumer reads");
         }
         self.subscription.conflict(other)
-    }
-
-    fn private_relations(&self) -> Vec<String> {
-        self.subscription.private_relations().into()
     }
 
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
@@ -284,10 +281,6 @@ impl PartSpec for Consumer {
             && impact.relation == self.subscription.source
             && impact.column.as_ref().is_none_or(|column| self.read_columns.contains(column));
         renames_input || self.is_broken_by(impact, catalog)
-    }
-
-    fn user_statements(&self) -> Vec<&String> {
-        self.statements.iter().collect()
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

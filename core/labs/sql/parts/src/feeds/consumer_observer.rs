@@ -314,7 +314,7 @@ impl Observer for ConsumerObserver {
         }
     }
 
-    fn is_backfilling(&self) -> bool {
+    fn has_uncounted_work(&self, _: Tables<'_>) -> bool {
         !self.progress.cursor.is_backfilled()
     }
 

@@ -29,7 +29,7 @@ use super::pipeline::Pipeline;
 use super::standby::Standby;
 use super::{FeedEvent, is_transient};
 use crate::usage::Usage;
-use crate::{Call, ClientId, Part, PartContext, PartResult, Payload};
+use crate::{Call, ClientId, Notice, Part, PartContext, PartResult, Payload};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
@@ -411,10 +411,12 @@ impl Part for Monitor {
         Some(&self.router.spec.subscription.source)
     }
 
-    /// The standby may have been promoted before the crash, which the cursor will tell.
-    fn on_recovery(&mut self, _: &mut PartContext<'_>) {
-        self.router.route = None;
-        self.has_forgotten_probe = true;
+    fn on_notice(&mut self, notice: Notice, _: &mut PartContext<'_>) {
+        // The standby may have been promoted before the crash, which the cursor will tell.
+        if notice == Notice::Recovered {
+            self.router.route = None;
+            self.has_forgotten_probe = true;
+        }
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {

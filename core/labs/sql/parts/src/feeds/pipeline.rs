@@ -366,8 +366,8 @@ impl Pipeline {
         let (source, table) = (self.subscription.source.as_str(), feed.table.as_str());
         // A feed that is created after a failover rightly follows the promoted standby.
         let follows_standby = cx.deployments.iter().any(|part| {
-            part.spec.copied_table() == Some(source)
-                && part.spec.written_table(&part.name) == Some(table)
+            part.footprint().copied_table() == Some(source)
+                && part.footprint().written_table == Some(table)
         });
         // The feed's name may have been taken, and the feed of a partition covers its whole table.
         if table != source && !follows_standby {

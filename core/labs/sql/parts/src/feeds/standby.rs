@@ -19,13 +19,12 @@ use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, OptionHelp, option_help};
 use crate::shape::identifier;
 use crate::{
-    ClusterOptions, Deployment, Impact, ImpactKind, Observer, Part, PartContext, PartKind,
-    PartSpec, parse_quoted_sql, unhandled_option,
+    ClusterOptions, Deployment, Footprint, Impact, ImpactKind, Observer, Part, PartContext,
+    PartKind, PartSpec, parse_quoted_sql, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec::Vec;
 use alloc::{format, vec};
 use shardlab_base::text::{InvariantDoc, KeywordDoc, MetricDoc, ParseResult, Reader};
 use shardlab_base::{Duration, command_doc};
@@ -129,12 +128,20 @@ fn parse_standby(name: Rc<str>, reader: &mut Reader<'_, '_>) -> ParseResult<Rc<d
 }
 
 impl PartSpec for Standby {
-    fn written_table(&self, _: &str) -> Option<&str> {
-        Some(&self.copy)
-    }
-
-    fn source_table(&self, _: &str) -> &str {
-        &self.subscription.source
+    fn footprint<'a>(&'a self, _: &'a str) -> Footprint<'a> {
+        let source = &self.subscription.source;
+        Footprint {
+            source_table: source,
+            written_table: Some(&self.copy),
+            replaces_source_after: Some(self.promote_after),
+            private_relations: self.subscription.private_relations().into(),
+            placed_tables: vec![
+                source.clone(),
+                self.copy.clone(),
+                self.subscription.cursor_table_name(),
+            ],
+            ..Footprint::default()
+        }
     }
 
     fn misconfiguration(&self, cluster: &ClusterOptions) -> Option<String> {
@@ -151,8 +158,7 @@ impl PartSpec for Standby {
         if other.is("migrate-column", &self.subscription.source) {
             return Some("the standby's copy would lack the new column");
         }
-        // Only a standby has a copied table.
-        if let Some(other_source) = other.spec.copied_table() {
+        if let Some(other_source) = other.footprint().copied_table() {
             if other_source == self.subscription.source {
                 return Some("both would be promoted, and one would lack the writes to the other");
             }
@@ -161,15 +167,11 @@ impl PartSpec for Standby {
             if other_source == self.copy {
                 return Some("the copy of one standby cannot be the source of another");
             }
-            if other.spec.written_table(&other.name) == Some(self.copy.as_str()) {
+            if other.footprint().written_table == Some(self.copy.as_str()) {
                 return Some("the two would overwrite each other's rows in the copy");
             }
         }
         self.subscription.conflict(other)
-    }
-
-    fn private_relations(&self) -> Vec<String> {
-        self.subscription.private_relations().into()
     }
 
     fn is_broken_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
@@ -191,19 +193,6 @@ impl PartSpec for Standby {
 
     fn is_blocked_by(&self, impact: &Impact, catalog: &Catalog) -> bool {
         impact.renames_table(&self.subscription.source) || self.is_broken_by(impact, catalog)
-    }
-
-    fn copied_table(&self) -> Option<&str> {
-        Some(&self.subscription.source)
-    }
-
-    fn promotion_timeout(&self) -> Option<Duration> {
-        Some(self.promote_after)
-    }
-
-    fn placed_tables(&self) -> Vec<String> {
-        let source = self.subscription.source.clone();
-        vec![source, self.copy.clone(), self.subscription.cursor_table_name()]
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

@@ -309,7 +309,7 @@ impl Observer for StandbyObserver {
         table == self.copy
     }
 
-    fn is_backfilling(&self) -> bool {
+    fn has_uncounted_work(&self, _: Tables<'_>) -> bool {
         !self.progress.cursor.is_backfilled()
     }
 

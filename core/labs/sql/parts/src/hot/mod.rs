@@ -140,7 +140,7 @@ impl HotSpec {
     /// The harm of salting the column `counter` while `other` is deployed.
     fn counter_conflict(&self, counter: &str, other: &Deployment) -> Option<&'static str> {
         let is_expiry_column =
-            other.name == self.table && other.spec.expiry_column() == Some(counter);
+            other.name == self.table && other.footprint().age_column == Some(counter);
         is_expiry_column.then_some("rows cannot expire by a column that is spread over sub-keys")
     }
 

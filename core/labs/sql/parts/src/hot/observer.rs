@@ -28,7 +28,6 @@ use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec;
 use alloc::vec::Vec;
-use core::any::Any;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
@@ -282,6 +281,11 @@ impl Observer for HotObserver {
                     self.detection.discard_window();
                 }
             }
+            Observation::Predecessor(observer)
+                if let Some(earlier) = observer.downcast_ref::<Self>() =>
+            {
+                self.stats.detected_earlier.extend(earlier.stats.detected.iter().cloned());
+            }
             _ => {}
         }
     }
@@ -296,12 +300,6 @@ impl Observer for HotObserver {
         self.follow_schema(tables);
         if self.can_compare_copies() && !self.has_lost_tables {
             self.copies.on_schema_change(&self.checked, tables);
-        }
-    }
-
-    fn on_predecessor(&mut self, predecessor: &dyn Any) {
-        if let Some(earlier) = predecessor.downcast_ref::<Self>() {
-            self.stats.detected_earlier.extend(earlier.stats.detected.iter().cloned());
         }
     }
 

@@ -23,7 +23,7 @@ use super::statement::{Access, TablePair, row_count};
 use super::switch::Phase;
 use super::{HotSpec, Mode, copy, salt};
 use crate::renames::FollowedTable;
-use crate::{Call, Deployment, Impact, Part, PartContext, PartResult, Payload};
+use crate::{Call, Impact, Part, PartContext, PartResult, Payload, Proposal};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
@@ -31,8 +31,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Time};
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::parse::schema::{AlterTable, Truncate};
-use shardlab_sql::parse::statement::{DropStatement, Statement};
+use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::{SqlError, SqlState, Value};
 use shardlab_workload::JobWatch;
 
@@ -274,30 +273,32 @@ impl Part for Router {
         }
     }
 
-    fn conflict(&self, other: &Deployment) -> Option<&'static str> {
-        self.renamed_table_conflict(self.base.name(), other)
-            .or_else(|| self.spec.counter_conflict(self.counter.as_deref()?, other))
-    }
-
-    fn conflict_after(&self, impact: &Impact, other: &Deployment) -> Option<&'static str> {
-        let name = impact.new_name.as_ref().filter(|_| impact.relation == self.base.name())?;
-        self.renamed_table_conflict(name, other)
+    fn objection(&self, proposal: Proposal<'_>) -> Option<String> {
+        match proposal {
+            Proposal::Part { other, after: None } => self
+                .renamed_table_conflict(self.base.name(), other)
+                .or_else(|| self.spec.counter_conflict(self.counter.as_deref()?, other))
+                .map(String::from),
+            Proposal::Part { other, after: Some(impact) } => {
+                let name =
+                    impact.new_name.as_ref().filter(|_| impact.relation == self.base.name())?;
+                self.renamed_table_conflict(name, other).map(String::from)
+            }
+            Proposal::SchemaChange { statement, bypasses_parts } => match statement {
+                Statement::AlterTable(alter) => self
+                    .side_table_conflict(alter)
+                    .or_else(|| self.altered_side_table_conflict(alter)),
+                Statement::Drop(drop) => self.partial_drop_conflict(drop),
+                Statement::Truncate(truncate) => {
+                    self.partial_truncate_conflict(truncate, bypasses_parts)
+                }
+                _ => None,
+            },
+        }
     }
 
     fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {
         self.outdates_side_rows(impact) || self.constrains_side_table(impact)
-    }
-
-    fn alter_conflict(&self, alter: &AlterTable) -> Option<String> {
-        self.side_table_conflict(alter).or_else(|| self.altered_side_table_conflict(alter))
-    }
-
-    fn drop_conflict(&self, drop: &DropStatement) -> Option<String> {
-        self.partial_drop_conflict(drop)
-    }
-
-    fn truncate_conflict(&self, truncate: &Truncate, bypasses_parts: bool) -> Option<String> {
-        self.partial_truncate_conflict(truncate, bypasses_parts)
     }
 
     fn intercepted_table(&self) -> Option<&str> {

@@ -117,10 +117,10 @@ impl Router {
         if self.spec.mode == Mode::Detect || *name == *self.spec.table {
             return None;
         }
-        let is_used = other.spec.written_table(&other.name) == Some(name)
+        let is_used = other.footprint().written_table == Some(name)
             || other
-                .spec
-                .user_statements()
+                .footprint()
+                .statements
                 .iter()
                 .any(|sql| !find_identifier(sql, name).is_empty());
         is_used.then_some("a restarted worker would not recognize the renamed table")

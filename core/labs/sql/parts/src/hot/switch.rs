@@ -17,7 +17,7 @@ use super::router::{Owner, Router, TICK_TIMER, WINDOW_TIMER};
 use super::statement::{TablePair, key_column, to_key};
 use super::{MAX_HOT_KEYS, Mode, copy, salt};
 use crate::bugs::PartBug;
-use crate::{Part, PartContext};
+use crate::{Part, PartContext, Proposal};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -144,7 +144,8 @@ impl Router {
     fn inferred_counter_conflict(&self, cx: &PartContext<'_>) -> Option<String> {
         let counter = self.counter.as_ref()?;
         cx.deployments.iter().find_map(|other| {
-            let conflict = other.describe_as_conflict(self.conflict(other)?);
+            let conflict =
+                other.describe_as_conflict(&self.objection(Proposal::Part { other, after: None })?);
             Some(format!("its counter would be `{counter}`, and {conflict}"))
         })
     }

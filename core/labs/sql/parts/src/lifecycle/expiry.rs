@@ -15,8 +15,8 @@ use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
 use crate::shape::{identifier, literal};
 use crate::{
-    ClusterOptions, Impact, ImpactKind, Observer, Part, PartContext, PartKind, PartResult,
-    PartSpec, unhandled_option,
+    ClusterOptions, Footprint, Impact, ImpactKind, Observer, Part, PartContext, PartKind,
+    PartResult, PartSpec, unhandled_option,
 };
 use alloc::boxed::Box;
 use alloc::rc::Rc;
@@ -119,12 +119,12 @@ impl PartSpec for ExpirySpec {
         (cluster.workers == 0).then(|| "row expiry runs on a worker; add `1 worker`".into())
     }
 
-    fn expiry_column(&self) -> Option<&str> {
-        Some(&self.column)
-    }
-
-    fn user_statements(&self) -> Vec<&String> {
-        vec![&self.query]
+    fn footprint<'a>(&'a self, name: &'a str) -> Footprint<'a> {
+        Footprint {
+            age_column: Some(&self.column),
+            statements: vec![&self.query],
+            ..Footprint::of_table(name)
+        }
     }
 
     fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {

@@ -336,15 +336,14 @@ impl Observer for ExpiryObserver {
                     self.standby = Some(Rc::clone(&redirected.to));
                 }
             }
+            Observation::Retired => {
+                self.max_age = self.peak_age(meta.at);
+                self.is_retired = true;
+                self.target = None;
+                self.rows_by_time = Rc::default();
+            }
             _ => {}
         }
-    }
-
-    fn on_retired(&mut self, now: Time) {
-        self.max_age = self.peak_age(now);
-        self.is_retired = true;
-        self.target = None;
-        self.rows_by_time = Rc::default();
     }
 
     fn reload_rows(&mut self, tables: Tables<'_>) {
@@ -384,7 +383,7 @@ impl Observer for ExpiryObserver {
         }
     }
 
-    fn has_rows_to_expire(&self, tables: Tables<'_>) -> bool {
+    fn has_uncounted_work(&self, tables: Tables<'_>) -> bool {
         // `rows_by_time` lacks the rows of a commit that is still being applied.
         !self.rows_by_time.is_empty() || !tables.is_settled()
     }

@@ -155,7 +155,7 @@ impl PartSpec for RetentionSpec {
         if !drops_rows {
             return None;
         }
-        if other.spec.copied_table() == Some(&*self.table) {
+        if other.footprint().copied_table() == Some(&*self.table) {
             return Some(
                 "the standby would keep the dropped rows, and revive them at its promotion",
             );

@@ -83,12 +83,6 @@ impl RetentionObserver {
             cold: bytes(partitions.start, cold_before),
         })
     }
-}
-
-impl Observer for RetentionObserver {
-    fn reload_rows(&mut self, tables: Tables<'_>) {
-        self.sizes = PartitionSizes::load(&self.spec.table, tables);
-    }
 
     fn on_metadata(&mut self, meta: EventMeta, metadata: &Metadata) {
         if self.steps_of_parts.iter().any(|step| metadata.publications().contains_key(step)) {
@@ -97,10 +91,20 @@ impl Observer for RetentionObserver {
         let jobs = metadata.jobs().filter(|job| PartId::of_session(&job.client).is_some());
         self.steps_of_parts = jobs.filter_map(|job| job.step).collect();
     }
+}
 
-    fn observe(&mut self, _: EventMeta, observation: Observation<'_>) {
-        if let Observation::Committed { shard, changes, .. } = observation {
-            changes.iter().for_each(|change| self.sizes.on_change(shard, change));
+impl Observer for RetentionObserver {
+    fn reload_rows(&mut self, tables: Tables<'_>) {
+        self.sizes = PartitionSizes::load(&self.spec.table, tables);
+    }
+
+    fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
+        match observation {
+            Observation::Committed { shard, changes, .. } => {
+                changes.iter().for_each(|change| self.sizes.on_change(shard, change));
+            }
+            Observation::Metadata(metadata) => self.on_metadata(meta, metadata),
+            _ => {}
         }
     }
 
@@ -126,7 +130,7 @@ impl Observer for RetentionObserver {
         self.tiers().map_or(0, |tiers| tiers.hot + tiers.cold)
     }
 
-    fn has_rows_to_expire(&self, tables: Tables<'_>) -> bool {
+    fn has_uncounted_work(&self, tables: Tables<'_>) -> bool {
         // Even a young row counts, because its partition will age and be dropped.
         let has_rows = self.sizes.range(i64::MIN, i64::MAX).next().is_some();
         // `sizes` lacks the rows of a commit that is still being applied.

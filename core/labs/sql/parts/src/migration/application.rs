@@ -15,7 +15,8 @@ use super::refusal::refusal;
 use super::rewrite::{UnsupportedWrite, rewrite};
 use super::{Migration, Release, Step};
 use crate::{
-    Call, ClientId, IN_DOUBT_TICKS, Impact, Part, PartContext, PartResult, PartSpec, Payload, Sql,
+    Call, ClientId, IN_DOUBT_TICKS, Impact, Notice, Part, PartContext, PartResult, PartSpec,
+    Payload, Sql,
 };
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -127,8 +128,14 @@ impl Part for Application {
         is_under_way && self.spec.is_blocked_by(impact, catalog)
     }
 
-    fn on_recovery(&mut self, _: &mut PartContext<'_>) {
-        self.has_lost_release = true;
+    fn on_notice(&mut self, notice: Notice, cx: &mut PartContext<'_>) {
+        match notice {
+            Notice::Recovered => self.has_lost_release = true,
+            Notice::Drained if let Some(echo) = &self.echo => {
+                cx.send(echo.worker, echo.deploy.clone());
+            }
+            Notice::Drained | Notice::Retired => {}
+        }
     }
 
     fn on_call(&mut self, call: Call, cx: &mut PartContext<'_>) -> Option<Call> {
@@ -194,11 +201,5 @@ impl Part for Application {
             barrier: cx.now(),
         });
         cx.drain(&self.spec.table, echo.barrier);
-    }
-
-    fn on_drained(&mut self, cx: &mut PartContext<'_>) {
-        if let Some(echo) = &self.echo {
-            cx.send(echo.worker, echo.deploy.clone());
-        }
     }
 }

@@ -28,7 +28,7 @@ pub(crate) use event::Released;
 use super::{Deployment, Observer, Part, PartContext, PartKind, PartSpec};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
-use crate::{ClusterOptions, Impact, PartId, unhandled_option};
+use crate::{ClusterOptions, Footprint, Impact, PartId, unhandled_option};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -219,7 +219,7 @@ const CHECKPOINT_TABLE: &str = "schema_migrations";
 #[must_use]
 pub fn migration_source<'p>(client: &str, parts: &'p [Rc<Deployment>]) -> Option<&'p str> {
     let part = PartId::of_session(client)?;
-    parts.get(usize::from(part.0))?.spec.migrated_column()
+    parts.get(usize::from(part.0))?.footprint().replaced_column
 }
 
 const ROW_IDS_HIDDEN: &str = "the column `rowid` hides the row IDs that the backfill needs";
@@ -369,17 +369,21 @@ impl PartSpec for Migration {
         (cluster.workers == 0).then(|| "a migration runs on a worker; add `1 worker`".into())
     }
 
-    fn private_relations(&self) -> Vec<String> {
-        Vec::from([CHECKPOINT_TABLE.into()])
+    fn footprint<'a>(&'a self, name: &'a str) -> Footprint<'a> {
+        Footprint {
+            replaced_column: Some(&self.old),
+            private_relations: Vec::from([CHECKPOINT_TABLE.into()]),
+            ..Footprint::of_table(name)
+        }
     }
 
     fn conflict(&self, other: &Deployment) -> Option<&'static str> {
         // Any value will do for the parameters, since only the names in a statement matter here.
-        let needs_rewrite = |template: &String| {
+        let needs_rewrite = |template: &str| {
             let sql = substitute(template, |_| "1".into());
             rewrite::rewrite(&sql.into(), self, /* table */ None, Release::ReadNew) != Ok(None)
         };
-        if other.spec.user_statements().into_iter().any(needs_rewrite) {
+        if other.footprint().statements.into_iter().any(needs_rewrite) {
             return Some("a migration does not rewrite a worker's statements on its old column");
         }
         let holds_values = ["salt", "copy"].iter().any(|keyword| other.is(keyword, &self.table));
@@ -390,10 +394,6 @@ impl PartSpec for Migration {
         let is_on_either = impact.is_on_column(&self.table, &self.old)
             || impact.is_on_column(&self.table, &self.new);
         impact.renames_table(&self.table) || (is_on_either && !impact.kind.only_restricts_writes())
-    }
-
-    fn migrated_column(&self) -> Option<&str> {
-        Some(&self.old)
     }
 
     fn start(self: Rc<Self>, cx: &mut PartContext<'_>) -> Option<Box<dyn Part>> {

@@ -173,7 +173,7 @@ impl MigrationObserver {
     fn on_applied(&mut self, applied: AppliedRequest<'_>) {
         let step = applied.context.txn.id;
         if let ShardRequest::StageSchema(operations) = applied.request
-            && self.is_backfilling()
+            && self.is_under_way()
         {
             for operation in operations {
                 if let SchemaOp::Define(table) = operation
@@ -264,6 +264,10 @@ impl MigrationObserver {
         }
         text
     }
+
+    fn is_under_way(&self) -> bool {
+        self.step.is_some_and(|step| step != Step::Done)
+    }
 }
 
 impl Observer for MigrationObserver {
@@ -277,7 +281,7 @@ impl Observer for MigrationObserver {
                 }
             }
             Observation::Committed { changes, txn, .. } => {
-                let is_migrating = self.is_backfilling() && self.release < Release::StopOld;
+                let is_migrating = self.is_under_way() && self.release < Release::StopOld;
                 let changes_table = changes.iter().any(|change| *change.table == *self.spec.table);
                 self.has_overlapping_write |=
                     is_migrating && changes_table && self.own_commit != Some(txn);
@@ -326,8 +330,8 @@ impl Observer for MigrationObserver {
         }
     }
 
-    fn is_backfilling(&self) -> bool {
-        self.step.is_some_and(|step| step != Step::Done)
+    fn has_uncounted_work(&self, _: Tables<'_>) -> bool {
+        self.is_under_way()
     }
 
     fn verdict(&self, keyword: &str, tables: Tables<'_>) -> Option<Verdict> {

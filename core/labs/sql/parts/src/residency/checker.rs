@@ -36,8 +36,8 @@ use super::texts::visit_value;
 use crate::geography::Geography;
 use crate::pruning::PRUNING_INTERVAL;
 use crate::{
-    AppliedRequest, Disks, LogPositions, Observation, Observer, Redirected, SentMessage, Status,
-    StatusLine, Tables, Verdict,
+    AppliedRequest, ClusterState, LogPositions, Observation, Observer, Redirected, SentMessage,
+    Status, StatusLine, Tables, Verdict,
 };
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
@@ -354,11 +354,27 @@ impl Checker {
             None
         }
     }
+
+    fn inspect(&mut self, ClusterState { nodes, disks, geography, .. }: ClusterState<'_>) {
+        self.geography = Rc::clone(geography);
+        self.nodes = nodes.clone();
+        // The rule may come after the data. A value must be known before its copies are visited.
+        if let Some(table) = self.schema.followed.table.clone() {
+            for row in core::mem::take(&mut self.reloaded_rows) {
+                self.learn(Some(table.name.as_str()), &row);
+            }
+        }
+        let mut scanned = core::mem::take(&mut self.scanned);
+        disks.visit_new_values(&mut scanned, &mut |node, table, values| {
+            self.record(node, Medium::Disk, table, values);
+        });
+        self.scanned = scanned;
+    }
 }
 
 impl Observer for Checker {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        self.last_seq = meta.seq;
+        self.last_seq = self.last_seq.max(meta.seq);
         match observation {
             Observation::Committed { changes, .. } => {
                 for change in changes {
@@ -377,6 +393,7 @@ impl Observer for Checker {
                         *from == self.rule.table || **from == *self.schema.followed.name();
                 }
             }
+            Observation::Cluster(state) => self.inspect(state),
             _ => {}
         }
     }
@@ -408,22 +425,6 @@ impl Observer for Checker {
     fn reload_rows(&mut self, tables: Tables<'_>) {
         self.follow_schema(tables);
         self.reloaded_rows = self.schema.followed.rows(tables).cloned().collect();
-    }
-
-    fn inspect(&mut self, nodes: &NodeTable, disks: &dyn Disks, geography: &Rc<Geography>) {
-        self.geography = Rc::clone(geography);
-        self.nodes = nodes.clone();
-        // The rule may come after the data. A value must be known before its copies are visited.
-        if let Some(table) = self.schema.followed.table.clone() {
-            for row in core::mem::take(&mut self.reloaded_rows) {
-                self.learn(Some(table.name.as_str()), &row);
-            }
-        }
-        let mut scanned = core::mem::take(&mut self.scanned);
-        disks.visit_new_values(&mut scanned, &mut |node, table, values| {
-            self.record(node, Medium::Disk, table, values);
-        });
-        self.scanned = scanned;
     }
 
     fn prune(&mut self, tables: Tables<'_>) {

@@ -28,7 +28,7 @@ mod worker;
 use super::{Observer, Part, PartContext, PartKind, PartSpec};
 use crate::bugs::PartBug;
 use crate::kind::{BackgroundWork, option_help};
-use crate::{ClusterOptions, Impact};
+use crate::{ClusterOptions, Footprint, Impact};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -342,6 +342,10 @@ impl SagaSpec {
             State::Done | State::Undone => None,
         }
     }
+
+    fn statements(&self) -> impl Iterator<Item = &str> {
+        self.steps.iter().flat_map(|step| step.action.iter().chain(&step.undo)).map(String::as_str)
+    }
 }
 
 /// The positions of `step` and `state` in the rows of a saga's table.
@@ -373,8 +377,8 @@ impl PartSpec for SagaSpec {
         (cluster.workers == 0).then(|| "a saga runs on a worker; add `1 worker`".into())
     }
 
-    fn user_statements(&self) -> Vec<&String> {
-        self.steps.iter().flat_map(|step| step.action.iter().chain(&step.undo)).collect()
+    fn footprint<'a>(&'a self, name: &'a str) -> Footprint<'a> {
+        Footprint { statements: self.statements().collect(), ..Footprint::of_table(name) }
     }
 
     fn is_broken_by(&self, impact: &Impact, _: &Catalog) -> bool {

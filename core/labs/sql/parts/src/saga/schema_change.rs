@@ -9,7 +9,7 @@
 use super::SagaSpec;
 use crate::shape::identifier;
 use crate::usage::positional_inserts;
-use crate::{Impact, ImpactKind, PartSpec, Sql};
+use crate::{Impact, ImpactKind, Sql};
 use alloc::format;
 use shardlab_workload::substitute;
 
@@ -29,8 +29,7 @@ impl SagaSpec {
     pub(super) fn has_invalidated_sql(&self, impact: &Impact) -> bool {
         let is_in_step = |template: &str| self.step_uses(template, impact);
         impact.kind.invalidates_statements()
-            && (self.filter_uses(impact)
-                || self.user_statements().into_iter().map(AsRef::as_ref).any(is_in_step))
+            && (self.filter_uses(impact) || self.statements().any(is_in_step))
     }
 
     fn filter_uses(&self, impact: &Impact) -> bool {

@@ -200,7 +200,7 @@ impl Scene<'_> {
     fn cache_card(&self, node: NodeId) -> CacheCard {
         let cluster = self.state.view.cluster;
         let cached = match cluster.machine(node) {
-            Some(Process::Clients(application)) => application.parts.cached_results(cluster.now()),
+            Some(Process::Clients(application)) => application.parts.view(cluster.now()).results,
             _ => Vec::new(),
         };
         let entry = |result: &CachedResult<'_>| Grid {

@@ -13,7 +13,7 @@ use crate::inspect::closeup::{MAX_COLUMNS, abbreviate};
 use crate::inspect::{ClusterState, running_gateways};
 use crate::parts::limits::pool::Pools;
 use crate::parts::limits::{Refill, TokenLevel};
-use crate::parts::{CachedResult, ObservedPart};
+use crate::parts::{CachedResult, ObservedPart, ObserverView};
 use crate::server::RowResidence;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -115,14 +115,14 @@ pub(super) fn parts_in_force<'s>(
 
 /// The clients' tokens for retries; `None` unless their retry policy has a budget.
 pub(super) fn retry_budget(state: &ClusterState<'_>) -> Option<Bucket> {
-    let level = parts_in_force(state).find_map(|part| part.observer.retry_budget())?;
+    let level = parts_in_force(state).find_map(|part| match part.observer.view()? { ObserverView::RetryBudget(level) => Some(level), _ => None, })?;
     Some(Bucket::new("Retry budget".into(), level))
 }
 
 /// A gateway's buckets for reads; `None` without a throttle.
 pub(super) fn buckets(state: &ClusterState<'_>, node: NodeId) -> Option<Contents> {
     let Process::Gateway(gateway) = state.view.cluster.machine(node)? else { return None };
-    let throttle = parts_in_force(state).find_map(|part| part.observer.throttle())?;
+    let throttle = parts_in_force(state).find_map(|part| match part.observer.view()? { ObserverView::Throttle(throttle) => Some(throttle), _ => None, })?;
     let levels = gateway.read_tokens(&throttle, state.view.cluster.now());
     let title = |shard: usize| match levels.len() {
         1 if state.shard_ids().count() == 1 => String::from("Token bucket"),
@@ -147,10 +147,10 @@ pub(super) fn cache_entries(state: &ClusterState<'_>, node: NodeId) -> Option<Co
         value: cached.reply.rows.first().and_then(|row| row.last()).map_or_default(text),
         expiry: Some(Expiry { remaining: cached.expires_at.since(now), ttl: cached.ttl }),
     };
-    let cached = application.parts.cached_results(now);
+    let cached = application.parts.view(now);
     Some(Contents::Cache {
-        entries: cached.iter().take(MAX_CACHE_ENTRIES).map(tile).collect(),
-        is_leased: application.parts.cache_leases(now) > 0,
+        entries: cached.results.iter().take(MAX_CACHE_ENTRIES).map(tile).collect(),
+        is_leased: cached.has_lease,
     })
 }
 

@@ -223,9 +223,9 @@ impl Scene<'_> {
     /// The sum of a metric over the write buffers on `worker`; `None` if it has none. A buffer that
     /// has yet to accept a write is empty, and counts for every worker.
     fn buffered(&self, worker: NodeId, keyword: &str) -> Option<u64> {
-        let observers = self.observed_parts().map(|part| &part.observer);
-        let own = observers.filter(|own| own.buffering_worker().is_none_or(|node| node == worker));
-        let counts = own.filter_map(|own| own.metric(keyword, self.session.now()));
+        let parts = self.observed_parts();
+        let own = parts.filter(|part| part.buffering_worker().is_none_or(|node| node == worker));
+        let counts = own.filter_map(|part| part.observer.metric(keyword, self.session.now()));
         counts.map(|count| count.millionths.unsigned_abs() / 1_000_000).reduce(u64::saturating_add)
     }
 
@@ -278,7 +278,7 @@ impl Scene<'_> {
                 hosts.push(replica);
             }
         }
-        let workers = self.observed_parts().filter_map(|part| part.observer.buffering_worker());
+        let workers = self.observed_parts().filter_map(ObservedPart::buffering_worker);
         let workers = Vec::from_iter(workers);
         let flushed_to = if workers.is_empty() {
             None

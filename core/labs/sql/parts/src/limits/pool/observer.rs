@@ -69,11 +69,22 @@ impl PoolObserver {
     fn connections_by_shard(&self) -> impl Iterator<Item = u64> {
         self.open.values().map(|gateways| gateways.values().sum())
     }
+
+    fn on_queues(&mut self, queued: &[QueuedTask], now: Time) {
+        // A crash of the gateway ends its waits without an event.
+        self.longest_wait = self.peak_wait(now);
+        let start_of = |task| self.queued_since.get(&task).copied().unwrap_or(now);
+        self.queued_since = queued.iter().map(|&task| (task, start_of(task))).collect();
+    }
 }
 
 impl Observer for PoolObserver {
     fn observe(&mut self, meta: EventMeta, observation: Observation<'_>) {
-        let Observation::Own(event) = observation else { return };
+        let event = match observation {
+            Observation::Own(event) => event,
+            Observation::Cluster(state) => return self.on_queues(state.queued_tasks, meta.at),
+            _ => return,
+        };
         match event.get() {
             Some(LimitEvent::Served { accesses, period }) => {
                 // A round's read and write of one shard share a connection.
@@ -93,13 +104,6 @@ impl Observer for PoolObserver {
             }
             _ => {}
         }
-    }
-
-    fn inspect_pool_queues(&mut self, queued: &mut dyn Iterator<Item = QueuedTask>, now: Time) {
-        // A crash of the gateway ends its waits without an event.
-        self.longest_wait = self.peak_wait(now);
-        let start_of = |task| self.queued_since.get(&task).copied().unwrap_or(now);
-        self.queued_since = queued.map(|task| (task, start_of(task))).collect();
     }
 
     fn metric(&self, keyword: &str, now: Time) -> Option<Number> {

@@ -10,7 +10,9 @@
 
 use super::{INVARIANT, MAX_SAVED_RETRIES, MILLION, RetrySpec};
 use crate::limits::{Refill, TokenLevel};
-use crate::{Observation, Observer, Payload, Status, StatusLine, Tables, Tally, Verdict};
+use crate::{
+    Observation, Observer, ObserverView, Payload, Status, StatusLine, Tables, Tally, Verdict,
+};
 use alloc::collections::BTreeMap;
 use alloc::string::{String, ToString};
 use alloc::{format, vec};
@@ -166,13 +168,13 @@ impl Observer for RetryObserver {
         })
     }
 
-    fn retry_budget(&self) -> Option<TokenLevel> {
+    fn view(&self) -> Option<ObserverView<'_>> {
         let statements_per_retry = (MILLION * MILLION).checked_div(self.spec.budget?)?;
-        Some(TokenLevel {
+        Some(ObserverView::RetryBudget(TokenLevel {
             tokens: self.savings.values().map(|saved| saved / MILLION).sum(),
             capacity: MAX_SAVED_RETRIES * self.savings.len().max(1) as u64,
             refill: Refill::PerStatements(statements_per_retry),
-        })
+        }))
     }
 
     fn status(&self, _: Time) -> Status {

@@ -25,7 +25,7 @@
 use super::{INVARIANT, MIN_BURST, Throttle};
 use crate::limits::{Access, LimitEvent, MILLION};
 use crate::pruning::{RETENTION, prune_log};
-use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
+use crate::{Observation, Observer, ObserverView, Status, StatusLine, Tables, Verdict};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::string::{String, ToString};
 use alloc::{format, vec, vec::Vec};
@@ -205,8 +205,8 @@ impl Observer for ThrottleObserver {
         })
     }
 
-    fn throttle(&self) -> Option<Throttle> {
-        self.throttle
+    fn view(&self) -> Option<ObserverView<'_>> {
+        self.throttle.map(ObserverView::Throttle)
     }
 
     fn status(&self, _: Time) -> Status {
