@@ -87,6 +87,12 @@ impl<K: Ord + Clone, T: Ord + Copy, V> VersionHistory<K, T, V> {
         })
     }
 
+    /// The key of each version that was superseded after `snapshot`.
+    pub(crate) fn keys_after(&self, snapshot: T) -> impl Iterator<Item = &K> {
+        let newer = self.chains.keys_by_time.range((Bound::Excluded(snapshot), Bound::Unbounded));
+        newer.flat_map(|(_, keys)| keys)
+    }
+
     /// All versions, ordered by key and then by timestamp.
     pub fn iter(&self) -> impl Iterator<Item = &V> {
         self.chains.by_key.values().flatten().map(|old| &old.version)

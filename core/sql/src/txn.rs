@@ -8,7 +8,6 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::Range;
 use shardlab_sql_query::Settings;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::executor::ResourceMeter;
@@ -17,6 +16,8 @@ use shardlab_sql_value::{SqlError, SqlState};
 use smallvec::SmallVec;
 
 pub use shardlab_sql_value::logical_time::Timestamp;
+
+pub use shardlab_mvcc::SeqSet;
 
 /// A transaction is identified by its start timestamp, as in Percolator. Stale reads use zero.
 pub type TxnId = Timestamp;
@@ -37,34 +38,6 @@ pub struct TxnRef {
 pub enum Outcome {
     Committed(Timestamp),
     Aborted,
-}
-
-/// A set of sequence numbers, stored as sorted, disjoint ranges.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct SeqSet(Vec<Range<u32>>);
-
-impl SeqSet {
-    /// Adds a range, and merges it with those that it overlaps or touches. For example, inserting
-    /// `3..5` into `[1..3, 7..9]` gives `[1..5, 7..9]`.
-    pub(crate) fn insert(&mut self, seqs: Range<u32>) {
-        let first = self.0.partition_point(|range| range.end < seqs.start);
-        let end = self.0.partition_point(|range| range.start <= seqs.end);
-        let touched = self.0.drain(first..end);
-        let merged = touched
-            .fold(seqs, |merged, range| merged.start.min(range.start)..merged.end.max(range.end));
-        self.0.insert(first, merged);
-    }
-
-    #[must_use]
-    pub fn contains(&self, seq: u32) -> bool {
-        let candidate = self.0.partition_point(|range| range.end <= seq);
-        self.0.get(candidate).is_some_and(|range| range.start <= seq)
-    }
-
-    /// The number of sequence numbers, rather than of ranges.
-    pub(crate) fn len(&self) -> usize {
-        self.0.iter().map(ExactSizeIterator::len).sum()
-    }
 }
 
 /// The rows of one table that a READ COMMITTED statement rechecks at their latest committed

@@ -174,7 +174,7 @@ impl ShardStore {
     fn release_rolled_back(&mut self, context: &TxnContext) {
         let txn = self.txn_mut(context);
         // The set only grows, so a smaller one comes from a delayed command.
-        if context.rolled_back.len() > txn.rolled_back.len() {
+        if context.rolled_back.count() > txn.rolled_back.count() {
             txn.roll_back(&context.rolled_back);
             self.state.locks.release(context.txn.id, |seq| context.rolled_back.contains(seq));
         }

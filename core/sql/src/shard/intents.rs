@@ -1,9 +1,7 @@
-//! The uncommitted state of one transaction on one shard, chiefly its write intents.
+//! The uncommitted state of one transaction on one shard.
 //!
-//! Intents stay apart from the table until the commit, so other transactions never see them and an
-//! abort has nothing to undo. Each carries the sequence number of its command, which allows a
-//! partial rollback. For example, a transaction writes a row under number 1, sets a savepoint and
-//! writes the row again under 2. Both intents are kept, so that rolling back 2 exposes the first.
+//! Its write intents are those of `shardlab_mvcc`, one set for each table. This module adds what
+//! SQL needs: conversion to a table's new definition, a cache for reads, and the state of a commit.
 
 use super::Hold;
 use super::read_view::Overlay;
@@ -14,19 +12,10 @@ use crate::txn::{SeqSet, Timestamp, TxnRef};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use shardlab_mvcc::Intents;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_value::Row;
 use smallvec::SmallVec;
-
-/// An uncommitted write to one row, with the sequence number of the command that made it.
-#[derive(Clone, Debug)]
-struct Intent {
-    seq: u32,
-    write: RowWrite,
-}
-
-/// A transaction's writes to one row, oldest first.
-type IntentChain = SmallVec<Intent, 1>;
 
 /// The last of a transaction's writes to one row that has not been rolled back.
 pub(super) struct LatestWrite<'t> {
@@ -50,7 +39,7 @@ pub(super) struct LastCommand {
 pub(super) struct ShardTxn {
     pub(super) txn: TxnRef,
     /// By table and row ID.
-    intents: BTreeMap<Rc<str>, BTreeMap<i64, IntentChain>>,
+    intents: BTreeMap<Rc<str>, Intents<i64, RowWrite>>,
     /// By table, an indexed copy of the intents for reads to use. Without this cache, a long
     /// transaction would take quadratic time.
     overlays: BTreeMap<Rc<str>, Rc<Overlay>>,
@@ -76,12 +65,9 @@ impl ShardTxn {
     }
 
     pub(super) fn write(&mut self, write: &TableWrite, seq: u32) {
-        let chains = self.intents.entry(Rc::clone(&write.table)).or_default();
+        let intents = self.intents.entry(Rc::clone(&write.table)).or_default();
         for RowWriteEntry { row_id, write: row } in &write.rows {
-            let chain = chains.entry(*row_id).or_default();
-            // Within one command, the last write to a row replaces the earlier ones.
-            chain.retain(|intent| intent.seq != seq);
-            chain.push(Intent { seq, write: row.clone() });
+            intents.write(*row_id, seq, row.clone());
         }
         if let Some(overlay) = self.overlays.get_mut(&write.table).map(Rc::make_mut) {
             write.rows.iter().for_each(|written| overlay.set(written.row_id, written.write.row()));
@@ -91,7 +77,7 @@ impl ShardTxn {
     /// Builds the table's entry in `overlays`, if the transaction has written enough rows to it.
     pub(super) fn cache_overlay(&mut self, table: &Rc<Table>) {
         let name = table.name.as_str();
-        if self.intents.get(name).is_some_and(|chains| chains.len() >= MIN_CACHED_INTENTS)
+        if self.intents.get(name).is_some_and(|intents| intents.keys().len() >= MIN_CACHED_INTENTS)
             && !self.overlays.contains_key(name)
         {
             let mut overlay = Overlay::new(table);
@@ -102,7 +88,7 @@ impl ShardTxn {
         }
     }
 
-    /// The cached overlay for `writes_except(table, rolled_back)`, if there is one.
+    /// The cached overlay of a table, if it has one that leaves out exactly `rolled_back`.
     pub(super) fn overlay(&self, table: &str, rolled_back: &SeqSet) -> Option<&Rc<Overlay>> {
         if *rolled_back == self.rolled_back { self.overlays.get(table) } else { None }
     }
@@ -110,10 +96,10 @@ impl ShardTxn {
     /// Converts the intents to a new definition of their table, so that the transaction can go on.
     pub(super) fn follow_definition(&mut self, table: &Table, old_version: u32) {
         self.overlays.remove(table.name.as_str());
-        let chains =
-            self.intents.get_mut(table.name.as_str()).into_iter().flat_map(BTreeMap::values_mut);
-        for intent in chains.flatten() {
-            if let RowWrite::Put(row) = &mut intent.write {
+        for write in
+            self.intents.get_mut(table.name.as_str()).into_iter().flat_map(Intents::all_mut)
+        {
+            if let RowWrite::Put(row) = write {
                 *row = table.version.upgrade(row, old_version).into_owned();
             }
         }
@@ -129,12 +115,11 @@ impl ShardTxn {
         self.rolled_back = rolled_back.clone();
         self.overlays.clear();
         self.write_locks.retain(|_, seq| !rolled_back.contains(*seq));
-        for chains in self.intents.values_mut() {
-            chains.retain(|_, chain| {
-                chain.retain(|intent| !rolled_back.contains(intent.seq));
-                !chain.is_empty()
-            });
-        }
+        self.intents.values_mut().for_each(|intents| intents.roll_back(rolled_back));
+    }
+
+    pub(super) fn intents(&self, table: &str) -> Option<&Intents<i64, RowWrite>> {
+        self.intents.get(table)
     }
 
     pub(super) fn tables(&self) -> impl Iterator<Item = &Rc<str>> {
@@ -147,7 +132,7 @@ impl ShardTxn {
     }
 
     pub(super) fn has_written(&self, table: &str, row_id: i64) -> bool {
-        self.intents.get(table).is_some_and(|chains| chains.contains_key(&row_id))
+        self.intents.get(table).is_some_and(|intents| intents.contains(&row_id))
     }
 
     /// Whether the transaction has written the row, or has locked it in order to.
@@ -159,26 +144,14 @@ impl ShardTxn {
     /// Every row that the transaction may yet commit to a table. That includes those that it has
     /// overwritten, since a partial rollback would expose them again.
     pub(super) fn committable_rows(&self, table: &str) -> impl Iterator<Item = &Row> {
-        let chains = self.intents.get(table).into_iter().flat_map(BTreeMap::values);
-        chains.flatten().filter_map(|intent| intent.write.row())
+        self.intents(table).into_iter().flat_map(Intents::all).filter_map(RowWrite::row)
     }
 
     /// The latest write to each row of a table, in row ID order.
     pub(super) fn writes(&self, table: &str) -> impl Iterator<Item = LatestWrite<'_>> {
-        self.writes_except(table, &self.rolled_back)
-    }
-
-    /// Like `writes`, but ignores the sequence numbers in `rolled_back`. A read brings its own set,
-    /// because it may have overtaken the `Release` command that tells the shard.
-    pub(super) fn writes_except(
-        &self,
-        table: &str,
-        rolled_back: &SeqSet,
-    ) -> impl Iterator<Item = LatestWrite<'_>> {
-        self.intents.get(table).into_iter().flatten().filter_map(|(row_id, chain)| {
-            let latest = chain.iter().rfind(|intent| !rolled_back.contains(intent.seq))?;
-            Some(LatestWrite { row_id: *row_id, write: &latest.write })
-        })
+        let writes =
+            self.intents(table).into_iter().flat_map(|intents| intents.iter(&self.rolled_back));
+        writes.map(|(&row_id, write)| LatestWrite { row_id, write })
     }
 
     /// The simulated size of this state.

@@ -1,10 +1,10 @@
 //! Serves snapshot reads.
 //!
-//! The tables hold the latest committed rows, and the version history holds the before image of
-//! each change that a running transaction may not see. To read at a snapshot, the shard undoes the
-//! later changes in an overlay (see `read_view`), and adds the transaction's own write intents. If
-//! a row went from a to b at timestamp 12 and to c at 15, a read at 10 sees a, the before image of
-//! the first later change.
+//! `shardlab_mvcc::Snapshot` decides which version of each row a transaction sees. The tables hold
+//! the latest committed rows, and the version history holds the before image of each change that a
+//! running transaction may not see. The shard collects the few rows that a snapshot sees differently
+//! in an overlay (see `read_view`). If a row went from a to b at timestamp 12 and to c at 15, a read
+//! at 10 sees a, the before image of the first later change.
 //!
 //! The intents of other transactions are ignored. A transaction that has not prepared yet will
 //! commit after the snapshot, so ignoring it is safe. A prepared one might commit before the
@@ -19,9 +19,12 @@ use super::{
 };
 use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, restart_error};
 use alloc::borrow::Cow;
+use alloc::collections::BTreeSet;
+use alloc::collections::btree_map::Entry;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use shardlab_mvcc::{SeqSet, Snapshot, Visible};
 use shardlab_sql_query::executor::{
     AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, visit_scanned_columns,
 };
@@ -275,6 +278,18 @@ impl ShardStore {
         }
     }
 
+    /// The transaction's view of a table at `timestamp`.
+    fn snapshot_of<'s>(
+        &'s self,
+        context: &TxnContext,
+        table: &str,
+        timestamp: Timestamp,
+        hidden: &'s SeqSet,
+    ) -> Snapshot<'s, i64, Timestamp, Rc<Change>, RowWrite> {
+        let own_writes = self.state.active.get(&context.txn.id).and_then(|txn| txn.intents(table));
+        Snapshot { timestamp, history: self.history.get(table).map(Rc::as_ref), own_writes, hidden }
+    }
+
     /// Undoes the commits after `snapshot`, then applies the transaction's own intents.
     fn add_overlay(
         &self,
@@ -289,38 +304,39 @@ impl ShardStore {
             return;
         }
         let Some(partition) = self.partition(table) else { return };
-        // The snapshot sees the before image of each row's first later change.
-        let mut overrides = RowOverrides::new();
-        for change in self.changes_after(table, snapshot) {
-            overrides
-                .entry(change.row_id)
-                .or_insert_with(|| self.before_image(partition.table(), change));
+        // The request brings its own set, because it may have overtaken the `Release` command that
+        // tells the shard of a rollback.
+        let mut hidden = context.rolled_back.clone();
+        // A statement must not see its own writes, which follow `read_seq`. Uniqueness checks are
+        // the exception, since two new rows can conflict with each other.
+        let is_uniqueness_check = snapshot == Timestamp::MAX;
+        if let Some(seq) = context.read_seq
+            && !is_uniqueness_check
+        {
+            hidden.insert(seq + 1..u32::MAX);
+        }
+        let mut view = self.snapshot_of(context, table, snapshot, &hidden);
+        let cached =
+            self.state.active.get(&context.txn.id).and_then(|txn| txn.overlay(table, &hidden));
+        if cached.is_some() {
+            view.own_writes = None;
         }
         // A recheck reads its rows at their latest version, so their changes are not undone.
-        if role == ScanRole::Locked {
-            let rechecked = context.recheck_rows.iter().filter(|rows| *rows.table == *table);
-            for row_id in rechecked.flat_map(|rows| &rows.row_ids) {
-                overrides.remove(row_id);
-            }
-        }
-        // Add the transaction's own writes, from its cached overlay if that is usable.
-        let mut cached = None;
-        if let Some(txn) = self.state.active.get(&context.txn.id) {
-            let mut hidden = context.rolled_back.clone();
-            // A statement must not see its own writes, which follow `read_seq`. Uniqueness checks
-            // are the exception, since two new rows can conflict with each other.
-            let is_uniqueness_check = snapshot == Timestamp::MAX;
-            if let Some(seq) = context.read_seq
-                && !is_uniqueness_check
-            {
-                hidden.insert(seq + 1..u32::MAX);
-            }
-            cached = txn.overlay(table, &hidden);
-            if cached.is_none() {
-                for latest in txn.writes_except(table, &hidden) {
-                    overrides.insert(latest.row_id, latest.write.row().map(Cow::Borrowed));
+        let rechecks = context
+            .recheck_rows
+            .iter()
+            .filter(|rows| role == ScanRole::Locked && *rows.table == *table);
+        let rechecked: BTreeSet<&i64> = rechecks.flat_map(|rows| &rows.row_ids).collect();
+        let mut overrides = RowOverrides::new();
+        for row_id in view.changed_keys() {
+            let Entry::Vacant(entry) = overrides.entry(*row_id) else { continue };
+            entry.insert(match view.read(row_id) {
+                Visible::OwnWrite(write) => write.row().map(Cow::Borrowed),
+                Visible::Superseded(change) if !rechecked.contains(row_id) => {
+                    self.before_image(partition.table(), change)
                 }
-            }
+                Visible::Superseded(_) | Visible::Latest => continue,
+            });
         }
         if cached.is_some() || !overrides.is_empty() {
             overlays.insert(partition.table(), cached, &overrides);
@@ -376,14 +392,9 @@ impl ShardStore {
         table: &str,
         row_id: i64,
     ) -> Option<ConcurrentChange> {
-        let changes = self.history.get(table)?.versions_after(&row_id, context.conflict_snapshot);
-        let latest = &changes.last()?.version;
-        let is_overwritten = self
-            .state
-            .active
-            .get(&context.txn.id)
-            .is_some_and(|txn| txn.has_written(table, row_id));
-        (!is_overwritten).then_some(match latest.after {
+        let view =
+            self.snapshot_of(context, table, context.conflict_snapshot, &context.rolled_back);
+        Some(match view.conflict(&row_id)?.after {
             RowWrite::Put(_) => ConcurrentChange::Updated,
             RowWrite::Delete => ConcurrentChange::Deleted,
             RowWrite::MoveTo(shard) => ConcurrentChange::Moved(shard),

@@ -354,14 +354,22 @@ impl Select {
 #[derive(Clone, Debug, PartialEq)]
 pub struct LockingClause {
     pub span: Span,
-    pub strength: LockMode,
+    pub strength: LockStrength,
     /// The OF list; empty means all tables.
     pub tables: Vec<Ident>,
     pub wait_policy: LockWaitPolicy,
 }
 
 pub use crate::parameter::Parameter;
-pub use shardlab_mvcc::LockMode;
+
+/// The words after FOR in a locking clause, weakest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LockStrength {
+    KeyShare,
+    Share,
+    NoKeyUpdate,
+    Update,
+}
 
 /// Behaviour when a row is locked by another transaction.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

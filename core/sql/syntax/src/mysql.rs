@@ -3,7 +3,7 @@
 //! mapped to the nodes of their PostgreSQL counterparts.
 
 use crate::ast::{
-    Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, ROW_ID_QUALIFIER,
+    Expr, ExprKind, Ident, LockStrength, LockWaitPolicy, LockingClause, Query, ROW_ID_QUALIFIER,
     Select, SelectItem,
 };
 use crate::lexer::TokenKind;
@@ -15,7 +15,7 @@ use alloc::vec::Vec;
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::{SqlResult, Value};
 
-fn lock_all_tables(span: Span, strength: LockMode) -> LockingClause {
+fn lock_all_tables(span: Span, strength: LockStrength) -> LockingClause {
     LockingClause { span, strength, tables: Vec::new(), wait_policy: LockWaitPolicy::Wait }
 }
 
@@ -72,7 +72,7 @@ impl Parser<'_> {
     pub(crate) fn eat_lock_in_share_mode(&mut self) -> Option<LockingClause> {
         let span = self.peek().span;
         self.eat_keywords(&["lock", "in", "share", "mode"])
-            .then(|| lock_all_tables(span, LockMode::Share))
+            .then(|| lock_all_tables(span, LockStrength::Share))
     }
 
     /// Parses `[AS name] ON DUPLICATE KEY UPDATE assignments`, if present.
@@ -145,7 +145,7 @@ impl Parser<'_> {
             filter: filter.clone(),
             ..Select::from_table(items, table.clone(), alias.cloned())
         };
-        let locks = vec![lock_all_tables(span, LockMode::Update)];
+        let locks = vec![lock_all_tables(span, LockStrength::Update)];
         let query = Box::new(Query { order_by, limit, locks, takes_locks: true, ..select.into() });
         let kind = ExprKind::InSubquery { operand: row_id.into(), query, negated: false };
         // The subquery is one level above the filter that it contains, or above `rowid`.

@@ -2,7 +2,7 @@
 //! FOR UPDATE. The crate's documentation explains the parser's conventions.
 
 use crate::Parser;
-use crate::ast::{LockMode, LockWaitPolicy, LockingClause};
+use crate::ast::{LockStrength, LockWaitPolicy, LockingClause};
 use crate::lexer::TokenKind;
 use crate::statement::{IsolationLevel, TransactionControl, TransactionModes};
 use alloc::string::String;
@@ -115,13 +115,13 @@ impl Parser<'_> {
         let span = self.peek().span;
         self.expect_keyword("for")?;
         let strength = if self.eat_keyword("update") {
-            LockMode::Update
+            LockStrength::Update
         } else if self.eat_keywords(&["no", "key", "update"]) {
-            LockMode::NoKeyUpdate
+            LockStrength::NoKeyUpdate
         } else if self.eat_keywords(&["key", "share"]) {
-            LockMode::KeyShare
+            LockStrength::KeyShare
         } else if self.eat_keyword("share") {
-            LockMode::Share
+            LockStrength::Share
         } else {
             return Err(self.unexpected("UPDATE or SHARE"));
         };

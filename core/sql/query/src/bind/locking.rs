@@ -19,7 +19,7 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_syntax::ast::{
-    Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, TableRef, TableRefKind,
+    Ident, LockStrength, LockWaitPolicy, LockingClause, Query, QueryTerm, TableRef, TableRefKind,
     TableWithJoins,
 };
 use shardlab_sql_value::error::Span;
@@ -33,7 +33,7 @@ pub struct RowLockTarget {
     pub key_positions: Vec<usize>,
     /// Index of this table's row ID within each row that the statement read.
     pub row_id_position: usize,
-    pub strength: LockMode,
+    pub strength: LockStrength,
 }
 
 /// A query with locking clauses. Its plan has the additional columns that `locking` refers to.
@@ -151,7 +151,7 @@ impl Binder<'_> {
         column: ColumnId,
         locks: &[LockingClause],
         items: &[&TableRef],
-    ) -> Option<LockMode> {
+    ) -> Option<LockStrength> {
         // As in PostgreSQL, locking clauses do not reach into WITH queries.
         if self.cte_columns.iter().any(|columns| columns.contains(&column)) {
             return None;
@@ -169,7 +169,7 @@ impl Binder<'_> {
 
 impl LockingSelect {
     /// Records that the rows of `scan` are locked, and appends the columns that identify them.
-    fn add_target(&mut self, scan: Scan, strength: LockMode, output: &mut Vec<ColumnId>) {
+    fn add_target(&mut self, scan: Scan, strength: LockStrength, output: &mut Vec<ColumnId>) {
         let Scan { table, columns, path } = scan;
         let start = output.len();
         // A reference table has no shard key, since every shard has a copy of each row.

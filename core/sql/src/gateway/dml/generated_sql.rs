@@ -5,7 +5,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_syntax::ast::{
-    Expr, ExprKind, Ident, LockMode, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
+    Expr, ExprKind, Ident, LockStrength, LockWaitPolicy, LockingClause, Query, QueryTerm, Select,
     SelectItem, TableRef, TableRefKind, TableWithJoins,
 };
 use shardlab_sql_syntax::statement::{Assignment, ConflictResolution, Statement, Update};
@@ -57,7 +57,7 @@ pub(super) fn select_for_key_share(
         windows: Vec::new(),
         span,
     };
-    let (strength, wait_policy) = (LockMode::KeyShare, LockWaitPolicy::Wait);
+    let (strength, wait_policy) = (LockStrength::KeyShare, LockWaitPolicy::Wait);
     Statement::Query(Query {
         with: Vec::new(),
         first: QueryTerm::Select(select.into()),

@@ -30,10 +30,11 @@ use alloc::collections::btree_map::Entry;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use alloc::{format, vec};
+use shardlab_mvcc::LockMode;
 use shardlab_sql_query::bind::RowLockTarget;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::constraints::references;
-use shardlab_sql_syntax::ast::{LockMode, LockWaitPolicy};
+use shardlab_sql_syntax::ast::{LockStrength, LockWaitPolicy};
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// The number of times that NOWAIT and SKIP LOCKED poll for the release of an ended transaction's
@@ -141,10 +142,10 @@ pub(super) fn with_row_locks(read: Box<QueryExecution>, continuation: Continuati
     };
     let (targets, select) = match &continuation {
         Continuation::Update { table, .. } => {
-            (target(table, /* has_full_rows */ true, LockMode::NoKeyUpdate), None)
+            (target(table, /* has_full_rows */ true, LockStrength::NoKeyUpdate), None)
         }
         Continuation::Delete(table, options) => {
-            (target(table, options.reads_full_rows, LockMode::Update), None)
+            (target(table, options.reads_full_rows, LockStrength::Update), None)
         }
         Continuation::LockingSelect(select) => (select.targets.clone(), Some(select)),
         _ => return JobState::Read(read, continuation),
@@ -350,7 +351,7 @@ impl RowLocker {
                     self.moved.get(&target).copied().unwrap_or_else(|| {
                         table.sharding.rule.shard(&key, cx.gateway.settings.shards)
                     });
-                let mode = if changes_key { LockMode::Update } else { *strength };
+                let mode = if changes_key { LockMode::Update } else { lock_mode(*strength) };
                 let purpose = RowLockPurpose { row: row_index, target: target_index };
                 self.batch.push(cx, purpose, LockAddress { shard, target }, mode);
             }
@@ -440,5 +441,14 @@ impl RowLocker {
             recheck.insert(self.locked.len());
             self.locked.push(Vec::new());
         }
+    }
+}
+
+fn lock_mode(strength: LockStrength) -> LockMode {
+    match strength {
+        LockStrength::KeyShare => LockMode::KeyShare,
+        LockStrength::Share => LockMode::Share,
+        LockStrength::NoKeyUpdate => LockMode::NoKeyUpdate,
+        LockStrength::Update => LockMode::Update,
     }
 }

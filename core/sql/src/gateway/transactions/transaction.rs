@@ -322,9 +322,9 @@ impl SessionContext<'_> {
     /// Undoes the writes and locks with these sequence numbers.
     pub(crate) fn roll_back(&mut self, seqs: impl IntoIterator<Item = u32>) {
         let txn = &mut self.session.txn;
-        let before = txn.rolled_back.len();
+        let before = txn.rolled_back.count();
         seqs.into_iter().for_each(|seq| txn.rolled_back.insert(seq..seq + 1));
-        if txn.rolled_back.len() > before {
+        if txn.rolled_back.count() > before {
             let release = |shard: &usize| RoutedRequest::new(*shard, ShardRequest::Release);
             let requests = txn.participants.all.iter().map(release).collect();
             let txn = txn.clone();
