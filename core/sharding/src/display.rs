@@ -22,8 +22,20 @@ use shardlab_raft::Role;
 use shardlab_raft::host::{EnvelopeSummary, GroupId};
 use shardlab_runtime::lab::Trigger;
 
+/// The words for a service's own types.
+pub trait DescribeService: Service {
+    /// For example, `12 rows`.
+    fn describe_batch(batch: &Self::Batch) -> String;
+
+    /// Completes the phrase `copied up to`.
+    fn describe_cursor(cursor: &Self::Cursor) -> String;
+
+    /// Describes an applied command for the timeline.
+    fn describe_output(group: GroupId, output: &Self::Output) -> EventDescription;
+}
+
 #[must_use]
-pub fn message<S: Service>(message: &ShardingMessage<S>, nodes: &NodeTable) -> String {
+pub fn message<S: DescribeService>(message: &ShardingMessage<S>, nodes: &NodeTable) -> String {
     let kind = message.kind();
     match message {
         ShardingMessage::Raft(envelope) => {
@@ -118,7 +130,7 @@ pub fn timer(timer: ShardingTimer) -> &'static str {
 }
 
 #[must_use]
-pub fn event<S: Service>(event: &ShardingEvent<S>, nodes: &NodeTable) -> EventDescription {
+pub fn event<S: DescribeService>(event: &ShardingEvent<S>, nodes: &NodeTable) -> EventDescription {
     let (lane, kind, text) = match event {
         ShardingEvent::RoleChanged { group: id, role, term } => {
             let lane =
@@ -155,7 +167,7 @@ pub fn event<S: Service>(event: &ShardingEvent<S>, nodes: &NodeTable) -> EventDe
 
 /// The name by which a scenario's `when` statement refers to this event, and the event's node.
 #[must_use]
-pub fn trigger<S: Service>(event: &ShardingEvent<S>, node: NodeId) -> Option<Trigger> {
+pub fn trigger<S: DescribeService>(event: &ShardingEvent<S>, node: NodeId) -> Option<Trigger> {
     let keyword = match event {
         ShardingEvent::RoleChanged { role: Role::Leader, .. } => "leader",
         ShardingEvent::MigrationStarted(_) => "shard-sent",
@@ -178,7 +190,7 @@ pub fn trigger<S: Service>(event: &ShardingEvent<S>, node: NodeId) -> Option<Tri
 
 /// The event's timeline marker.
 #[must_use]
-pub fn marker<S: Service>(event: &ShardingEvent<S>) -> TimelineMarker {
+pub fn marker<S: DescribeService>(event: &ShardingEvent<S>) -> TimelineMarker {
     match event {
         ShardingEvent::Applied {
             result: ApplyResult::Configured(_) | ApplyResult::ChecksumMismatch(_),
@@ -192,7 +204,7 @@ pub fn marker<S: Service>(event: &ShardingEvent<S>) -> TimelineMarker {
     }
 }
 
-fn describe_applied_entry<S: Service>(
+fn describe_applied_entry<S: DescribeService>(
     id: GroupId,
     result: &ApplyResult<S>,
     nodes: &NodeTable,

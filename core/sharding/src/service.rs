@@ -18,15 +18,12 @@ use crate::chunk::MigrationChunk;
 use crate::configuration::Configuration;
 use crate::store::{GroupStore, IncomingShard, InstallResult};
 use alloc::rc::Rc;
-use alloc::string::String;
 use core::fmt::Debug;
 use core::hash::Hash;
 use core::ops::ControlFlow;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use shardlab_base::description::EventDescription;
 use shardlab_raft::Index;
-use shardlab_raft::host::GroupId;
 
 /// The part of a shard that follows a cursor.
 #[derive(Clone, Debug)]
@@ -100,13 +97,6 @@ pub trait Service: Clone + Debug + Default + Eq + Hash + 'static {
     }
 
     fn handoff_bytes(handoff: &Self::Handoff) -> u64;
-
-    /// For example, `12 rows`.
-    fn describe_batch(batch: &Self::Batch) -> String;
-    /// Completes the phrase `copied up to`.
-    fn describe_cursor(cursor: &Self::Cursor) -> String;
-    /// Describes an applied command for the timeline.
-    fn describe_output(group: GroupId, output: &Self::Output) -> EventDescription;
 
     /// The name by which a scenario's `when` statement refers to this output.
     fn output_trigger(_: &Self::Output) -> Option<&'static str> {

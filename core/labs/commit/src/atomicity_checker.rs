@@ -28,7 +28,7 @@ use super::display::txn_name;
 use super::invariants::{FirstViolation, Violation};
 use super::ledger::GlobalLedger;
 use super::message::{AttemptId, BankEvent, BankEventKind, Leg, TransferOutcome};
-use super::spec::Protocol;
+use super::protocol::Protocol;
 use super::wal::SagaStepStatus;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;

@@ -23,7 +23,7 @@ use super::bugs::Bug;
 use super::coordinator::CoordinatorPhase;
 use super::message::{AttemptId, Message, Timer, TransferOutcome};
 use super::node::{BankNode, Ctx};
-use super::spec::Protocol;
+use super::protocol::Protocol;
 use shardlab_base::{Duration, NodeId, Time};
 
 /// Where the timestamps of commits and snapshot reads come from.

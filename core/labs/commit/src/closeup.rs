@@ -18,7 +18,7 @@ use crate::ledger::{GlobalLedger, logged_state};
 use crate::message::{BankEventKind, Leg};
 use crate::metrics::{BankMetrics, TransferTimeline};
 use crate::node::BankNode;
-use crate::spec::Protocol;
+use crate::protocol::Protocol;
 use crate::wal::{DurableState, SagaStepStatus};
 use crate::{Process, display};
 use alloc::collections::BTreeMap;

@@ -9,8 +9,9 @@
 use super::Process;
 use super::ledger::GlobalLedger;
 use super::message::Leg;
+use super::protocol::Protocol;
 use super::settings::BankSettings;
-use super::spec::{Protocol, Spec};
+use super::spec::Spec;
 use alloc::string::String;
 use serde::{Serialize, Serializer};
 use shardlab_base::Duration;

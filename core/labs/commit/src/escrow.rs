@@ -15,7 +15,7 @@
 
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
 use super::node::{BankNode, Ctx};
-use super::spec::Protocol;
+use super::protocol::Protocol;
 use super::wal::{DurableState, WalRecord};
 use alloc::rc::Rc;
 use shardlab_base::{Duration, NodeId};

@@ -84,6 +84,7 @@ mod one_phase;
 mod parallel;
 mod participant;
 mod percolator;
+pub mod protocol;
 mod request_metrics;
 mod routing;
 mod saga;

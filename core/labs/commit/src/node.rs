@@ -21,10 +21,10 @@ use super::message::{
     TransferOutcome, TxnBranch,
 };
 use super::participant::Decision;
+use super::protocol::Protocol;
 use super::sequencer::SequencedTransfer;
 use super::settings::BankSettings;
 use super::snapshot::PendingRead;
-use super::spec::Protocol;
 use super::wal::{DurableState, WalEntry, WalRecord};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;

@@ -18,7 +18,7 @@ use super::bugs::Bug;
 use super::clock::NO_TIMESTAMP;
 use super::message::{AttemptId, BankEventKind, Message, Timer, TransferOutcome, TxnBranch};
 use super::node::{BankNode, Ctx};
-use super::spec::Protocol;
+use super::protocol::Protocol;
 use super::wal::{LoggedOutcome, PreparedTxn, SagaStepStatus, WalRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;

@@ -22,7 +22,7 @@ use super::message::{
     AttemptId, BankEventKind, Leg, Message, SagaStepId, Timer, Transfer, TransferOutcome, TxnBranch,
 };
 use super::node::{BankNode, Ctx};
-use super::spec::Protocol;
+use super::protocol::Protocol;
 use super::wal::{Compensation, WalRecord};
 use alloc::rc::Rc;
 use alloc::vec::Vec;

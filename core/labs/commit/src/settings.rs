@@ -5,7 +5,7 @@ use super::bugs::Bug;
 use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
 use super::message::Leg;
-use super::spec::Protocol;
+use super::protocol::Protocol;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};

@@ -16,7 +16,7 @@
 use super::clock::TimestampSource;
 use super::message::{AttemptId, Message};
 use super::node::{BankNode, Ctx};
-use super::spec::Protocol;
+use super::protocol::Protocol;
 use super::wal::{DurableState, RecentCommit, WalRecord};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;

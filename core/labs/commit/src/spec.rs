@@ -4,6 +4,7 @@
 
 use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
+use super::protocol::Protocol;
 use alloc::format;
 use alloc::string::String;
 use shardlab_base::text::KeywordDoc;
@@ -21,28 +22,6 @@ const MAX_REPLICAS: u64 = 5;
 const MAX_AUDITORS: u64 = 16;
 pub const MAX_SHARDS_PER_TXN: u64 = 16;
 const MIN_TIMEOUT: Duration = Duration::millis(1);
-
-/// The way in which a bank makes a transfer take effect on several shards.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Protocol {
-    /// Two-phase commit with presumed abort.
-    #[default]
-    TwoPhase,
-    /// The primary shard's record is the commit point.
-    Percolator,
-    /// Implicitly committed once all participants have prepared.
-    Parallel,
-    /// Local commits, compensated on failure.
-    Saga,
-    /// A saga that responds to the client after its last debit, and credits asynchronously.
-    Queued,
-    /// Deterministic execution in a sequencer's order.
-    Calvin,
-    /// Account 1's balance is split into per-shard shares, and each shard pays only from its own.
-    Escrow,
-    /// Account 1 is an eventually consistent counter and can be overdrawn.
-    Counters,
-}
 
 /// Each protocol with its scenario keyword and help text.
 pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
@@ -102,12 +81,6 @@ pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
 ];
 
 impl Protocol {
-    /// Whether account 1 is split across all shards.
-    #[must_use]
-    pub fn has_shared_account(self) -> bool {
-        matches!(self, Self::Escrow | Self::Counters)
-    }
-
     #[must_use]
     pub fn keyword(self) -> &'static str {
         let entry = PROTOCOLS.iter().find(|(protocol, _)| *protocol == self);

@@ -6,7 +6,7 @@ use super::display;
 use super::inspect::{BankView, SharedAccountView};
 use super::message::{AttemptId, BankEventKind, TransferOutcome};
 use super::metrics::{BankMetrics, TimelineStep, TransferTimeline};
-use super::spec::Protocol;
+use super::protocol::Protocol;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;

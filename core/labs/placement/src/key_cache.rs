@@ -10,11 +10,11 @@
 //! again for `a` alone. Adding `at 1s join n11` recomputes nothing.
 
 use super::Process;
-use super::view_model::StartupStage;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_placement::Strategy;
 use shardlab_placement::job::{InitialNode, InitialPlacement, PlacementInput, PlacementJob};
 use shardlab_placement::keys::KeySet;
@@ -256,4 +256,13 @@ fn estimate_work(scenario: &Scenario, files: &Files, previous: &Entries) -> u64 
         }
     }
     work
+}
+
+/// The point that the initial placement has reached. It handles one analysis after another.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct StartupStage {
+    /// Number of clusters whose keys are placed.
+    pub clusters_done: usize,
+    /// False while the current cluster's keys are being generated, true while they are placed.
+    pub is_placing_keys: bool,
 }

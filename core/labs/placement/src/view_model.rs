@@ -25,14 +25,7 @@ pub struct KeyMovement {
     pub moves: Vec<NamedMove>,
 }
 
-/// The point that the initial placement has reached. It handles one analysis after another.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct StartupStage {
-    /// Number of clusters whose keys are placed.
-    pub clusters_done: usize,
-    /// False while the current cluster's keys are being generated, true while they are placed.
-    pub is_placing_keys: bool,
-}
+pub use super::key_cache::StartupStage;
 
 /// Once the run has started, all analyses count as done.
 #[must_use]

@@ -43,6 +43,7 @@ mod disk;
 mod display;
 mod halt;
 mod inspect;
+mod inspection;
 mod invariants;
 pub mod keywords;
 mod limits;
@@ -56,7 +57,7 @@ mod spec;
 pub mod view_model;
 
 pub use halt::{Exception, Halt, Position};
-pub use inspect::{Handler, Inspection};
+pub use inspection::{Handler, Inspection};
 pub use machine::Process;
 pub use message::{Message, ProgramEvent};
 pub use protocol::{Ending, Json, sanitize};

@@ -16,7 +16,7 @@ use crate::client::TestClient;
 use crate::config::{Config, ProgramRole};
 use crate::disk::{self, Durable, StoredKeys, Write};
 use crate::halt::Halt;
-use crate::inspect::Inspection;
+use crate::inspection::Inspection;
 use crate::limits::{
     Allowance, BOOT_FUEL_PER_DISK_BYTE, CLUSTER_MEMORY_BYTES, FUEL_PER_SECOND, MAX_DISK_BYTES,
     MAX_LOG_BYTES, MAX_OUTPUT_BYTES, MAX_TIMERS, MIN_EFFECT_BYTES, STEP_FUEL, TIMER_EFFECT_BYTES,

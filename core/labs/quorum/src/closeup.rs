@@ -110,15 +110,7 @@ pub struct NodeDetails {
     pub beliefs: Vec<PeerBelief>,
 }
 
-/// What gossip and timeouts have told one node about another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct PeerBelief {
-    /// The peer's highest heartbeat counter that has reached this node.
-    pub heartbeat: u64,
-    /// The number of gossip rounds since that counter last rose.
-    pub silent_rounds: u32,
-    pub is_suspected: bool,
-}
+pub use crate::node::PeerBelief;
 
 /// Describes a cluster. If it has too many keys to show, the `preferred_keys` are among those shown.
 #[must_use]

@@ -24,6 +24,8 @@ mod rebuild;
 mod scan;
 mod tombstone_gc;
 
+pub use gossip::PeerBelief;
+
 use super::bugs::Bug;
 use super::layout::Layout;
 use super::machine::{Durable, Process, ProcessContext};

@@ -8,19 +8,14 @@ use super::bugs::Bug;
 use super::chunk::{CopyCursor, KvBatch, MigrationChunk, NextItems};
 use super::configuration::{Configuration, ShardId};
 use super::data::{ClientRequest, ExecResult, HandoffState, MvccTimestamp, ShardData};
-use super::display;
 use super::store::{
     CopyState, Execution, GroupState, GroupStore, IncomingShard, InstallResult, SnapshotRead,
 };
-use alloc::format;
 use alloc::rc::Rc;
-use alloc::string::String;
 use core::ops::ControlFlow;
 use serde::{Deserialize, Serialize};
-use shardlab_base::description::EventDescription;
 use shardlab_base::hash::{StableHasher, tagged};
 use shardlab_raft::Index;
-use shardlab_raft::host::GroupId;
 use shardlab_runtime::client::Outcome;
 use shardlab_sharding::service::{NextBatch, SerializableService, Service};
 
@@ -183,21 +178,6 @@ impl Service for KvService {
 
     fn handoff_bytes(handoff: &HandoffState) -> u64 {
         handoff.bytes()
-    }
-
-    fn describe_batch(batch: &KvBatch) -> String {
-        display::batch_summary(batch)
-    }
-
-    fn describe_cursor(cursor: &CopyCursor) -> String {
-        match &cursor.last_key {
-            Some(key) => format!("key {}", key.text()),
-            None => format!("version {}", cursor.to_version),
-        }
-    }
-
-    fn describe_output(group: GroupId, output: &KvOutput) -> EventDescription {
-        display::describe_output(group, output)
     }
 
     fn state_digest(state: &GroupState) -> u64 {

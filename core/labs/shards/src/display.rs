@@ -4,8 +4,8 @@
 //! Milestones go to the timeline's `Protocol` lane. Routine events go to its `Network` lane, even
 //! if they involve no message. The [crate documentation](crate) defines the terms.
 
-use super::app::KvOutput;
-use super::chunk::KvBatch;
+use super::app::{KvOutput, KvService};
+use super::chunk::{CopyCursor, KvBatch};
 use super::message::{Message, Request, ShardEvent, ShardingMessage, Timer};
 use super::region::placement_driver::LeaderTransfer;
 use super::region::plan::HoldReason;
@@ -48,16 +48,6 @@ pub fn describe_hold_reason(reason: &HoldReason) -> String {
             String::from("groups are imbalanced, but no shard move would help")
         }
     }
-}
-
-pub(crate) fn batch_summary(batch: &KvBatch) -> String {
-    if batch.client_states.is_some() {
-        // Deduplication entries, which migrate with the shard.
-        return String::from("a batch of per-client state");
-    }
-    let keys = pluralize(batch.key_count(), "key");
-    let versions = batch.items.len() as u64;
-    if versions == batch.key_count() { keys } else { format!("{versions} versions of {keys}") }
 }
 
 fn format_snapshot_read(read: &SnapshotRead) -> String {
@@ -217,35 +207,6 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
     EventDescription::new(lane, kind, text)
 }
 
-/// Describes an applied log entry of the group `id`.
-pub(crate) fn describe_output(id: GroupId, output: &KvOutput) -> EventDescription {
-    let group = group_name(id);
-    let routine = |kind, text| EventDescription::new(TimelineLane::Network, kind, text);
-    match output {
-        KvOutput::Executed { shard, is_duplicate: true, .. } => {
-            routine("applied", format!("{group}: duplicate request in s{}", shard.0))
-        }
-        KvOutput::Executed { shard, outcome, .. } => {
-            routine("applied", format!("{group}, s{}: {}", shard.0, format_outcome(outcome)))
-        }
-        KvOutput::SnapshotRead(read) => {
-            let is_refused = read.outcome == Outcome::Refused;
-            let lane = if is_refused { TimelineLane::Protocol } else { TimelineLane::Network };
-            let (read_ts, result) = (read.read_ts.to_duration(), format_snapshot_read(read));
-            let text = format!("{group}, s{} as of {read_ts}: {result}", read.shard.0);
-            EventDescription::new(lane, "applied", text)
-        }
-        KvOutput::GarbageCollected { horizon, dropped_versions: count } => {
-            let (versions, horizon) = (pluralize(*count, "old version"), horizon.to_duration());
-            let text = format!("{group} garbage-collects {versions} up to {horizon}");
-            routine("garbage-collected", text)
-        }
-        KvOutput::NotServed(shard) => {
-            routine("not-served", format!("{group} does not serve s{}", shard.0))
-        }
-    }
-}
-
 /// The name by which a scenario's `when` statement refers to this event, and the event's node.
 #[must_use]
 pub fn trigger(event: &ShardEvent, node: NodeId) -> Option<Trigger> {
@@ -260,5 +221,53 @@ pub fn marker(event: &ShardEvent) -> TimelineMarker {
         ShardEvent::Sharding(event) => shared::marker(event),
         ShardEvent::LeaderTransfer(_) => TimelineMarker::Plain,
         _ => TimelineMarker::Hidden,
+    }
+}
+
+impl shared::DescribeService for KvService {
+    fn describe_batch(batch: &KvBatch) -> String {
+        if batch.client_states.is_some() {
+            // Deduplication entries, which migrate with the shard.
+            return String::from("a batch of per-client state");
+        }
+        let keys = pluralize(batch.key_count(), "key");
+        let versions = batch.items.len() as u64;
+        if versions == batch.key_count() { keys } else { format!("{versions} versions of {keys}") }
+    }
+
+    fn describe_cursor(cursor: &CopyCursor) -> String {
+        match &cursor.last_key {
+            Some(key) => format!("key {}", key.text()),
+            None => format!("version {}", cursor.to_version),
+        }
+    }
+
+    /// Describes an applied log entry of the group `id`.
+    fn describe_output(id: GroupId, output: &KvOutput) -> EventDescription {
+        let group = group_name(id);
+        let routine = |kind, text| EventDescription::new(TimelineLane::Network, kind, text);
+        match output {
+            KvOutput::Executed { shard, is_duplicate: true, .. } => {
+                routine("applied", format!("{group}: duplicate request in s{}", shard.0))
+            }
+            KvOutput::Executed { shard, outcome, .. } => {
+                routine("applied", format!("{group}, s{}: {}", shard.0, format_outcome(outcome)))
+            }
+            KvOutput::SnapshotRead(read) => {
+                let is_refused = read.outcome == Outcome::Refused;
+                let lane = if is_refused { TimelineLane::Protocol } else { TimelineLane::Network };
+                let (read_ts, result) = (read.read_ts.to_duration(), format_snapshot_read(read));
+                let text = format!("{group}, s{} as of {read_ts}: {result}", read.shard.0);
+                EventDescription::new(lane, "applied", text)
+            }
+            KvOutput::GarbageCollected { horizon, dropped_versions: count } => {
+                let (versions, horizon) = (pluralize(*count, "old version"), horizon.to_duration());
+                let text = format!("{group} garbage-collects {versions} up to {horizon}");
+                routine("garbage-collected", text)
+            }
+            KvOutput::NotServed(shard) => {
+                routine("not-served", format!("{group} does not serve s{}", shard.0))
+            }
+        }
     }
 }

@@ -4,11 +4,11 @@
 //! the statement, and `Setup` describes the cluster, creates its nodes and adds or
 //! removes machines later. The scenario's other commands go through `dispatch`.
 
+use crate::admission;
 use crate::command::Command;
 use crate::config::{ClusterConfig, GatewayLink};
 use crate::dispatch::{command_report, command_reporter};
 use crate::geography::{self, Geography, Placement};
-use crate::hosting::admission;
 use crate::{Process, Spec, keywords};
 use alloc::collections::BTreeMap;
 use alloc::format;

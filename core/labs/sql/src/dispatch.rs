@@ -5,10 +5,10 @@
 //! event in the trace, and the checkers would not know of it. Another node, the *reporter*, is then
 //! asked to record that the command was lost or is waiting.
 
+use crate::admission;
 use crate::command::{self, Command};
 use crate::config::ClusterConfig;
 use crate::event::NO_CONTROLLER;
-use crate::hosting::admission;
 use crate::parts::{Deployment, Revision};
 use crate::{Process, Request, Spec};
 use alloc::format;

@@ -6,8 +6,8 @@
 
 use super::event::{StatementOutcome, StatementResult};
 use super::{Message, Request, SqlEvent, Timer};
-use crate::event::Peer;
-use crate::message::ShardCall;
+use crate::message::{ShardCall, request_kind};
+use crate::service::{LogOutput, SqlService};
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::rc::Rc;
@@ -17,6 +17,7 @@ use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker}
 use shardlab_base::number::{Number, pluralize};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft::Role;
+use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::Trigger;
 use shardlab_sharding::app::ApplyResult;
 use shardlab_sharding::display as sharding;
@@ -25,7 +26,7 @@ use shardlab_sql::gateway::JobSummary;
 use shardlab_sql::metadata::JobPhase;
 use shardlab_sql::metadata::MetadataRequest;
 use shardlab_sql::metadata::{JobRequest, StepRequest};
-use shardlab_sql::shard::{ShardRequest, ShardResponse};
+use shardlab_sql::shard::{ShardRequest, ShardResponse, TransferBatch, TransferCursor};
 use shardlab_sql::txn::Outcome;
 use shardlab_workload::TrafficEvent;
 
@@ -41,31 +42,6 @@ pub fn abbreviate(text: &str) -> String {
     let last_space = normalized.as_bytes()[..=limit].iter().rposition(|byte| *byte == b' ');
     let cut = last_space.filter(|position| position * 3 >= limit * 2).unwrap_or(limit);
     format!("{}…", &normalized[..cut])
-}
-
-/// A word or two that label the request in traces.
-pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
-    match request {
-        ShardRequest::Run { .. } => "read",
-        ShardRequest::Probe { .. } => "probe",
-        ShardRequest::AwaitLock(_) => "await lock",
-        ShardRequest::Changes { .. } => "read changes",
-        ShardRequest::Export { .. } => "export",
-        ShardRequest::Verify { .. } => "verify",
-        ShardRequest::Lock { .. } => "lock",
-        ShardRequest::Write { .. } | ShardRequest::Modify(_) => "write",
-        ShardRequest::Release => "release",
-        ShardRequest::Prepare => "prepare",
-        ShardRequest::Commit { .. } | ShardRequest::Finish(Outcome::Committed(_)) => "commit",
-        ShardRequest::Finish(Outcome::Aborted) | ShardRequest::AbortUnprepared => "abort",
-        ShardRequest::Fence(_) => "fence",
-        ShardRequest::Import(_) => "import",
-        ShardRequest::StageSchema(_) => "stage schema",
-        ShardRequest::LookUp { .. } => "look up keys",
-        ShardRequest::Hold(_) => "hold",
-        ShardRequest::BuildIndexes(_) => "build index",
-        ShardRequest::Backfill(_) => "backfill",
-    }
 }
 
 /// Describes a call, as in `transaction 7 on s2: acquire 3 locks`.
@@ -131,7 +107,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::Sharding(message) => sharding::message(message, nodes),
         Message::Statement(request) => format!("{}: {}", request.client, abbreviate(&request.text)),
         Message::Result { outcome, .. } => {
-            format!("{}: {}", outcome.client, describe_outcome(outcome))
+            format!("{}: {}", outcome.client, outcome.summary())
         }
         Message::Shard(_, call) => shard_call(call),
         Message::ShardReply(reply) => match (&reply.response, reply.response.outcome()) {
@@ -206,21 +182,6 @@ pub fn request(request: &Request) -> String {
     }
 }
 
-/// Names the silent peers, as in `s1 and the controller are unresponsive`.
-fn no_response(peers: &[Peer]) -> String {
-    let name = |peer: &Peer| match peer {
-        Peer::Shard(shard) => format!("s{}", shard.0),
-        Peer::Controller => "the controller".into(),
-        Peer::Gateway => "the gateway".into(),
-    };
-    match &peers.iter().map(name).collect::<Vec<String>>()[..] {
-        [first @ .., last] if !first.is_empty() => {
-            format!("{} and {last} are unresponsive", first.join(", "))
-        }
-        names => format!("{} is unresponsive", names.concat()),
-    }
-}
-
 fn job_request(request: &JobRequest) -> &'static str {
     match request {
         JobRequest::Create(_) => "create a job",
@@ -260,32 +221,6 @@ pub fn describe_progress(progress: &JobSummary) -> String {
     }
 }
 
-/// Summarizes a result, as in `INSERT 1` or `3 rows from 2 of 4 shards`.
-#[must_use]
-pub fn describe_outcome(outcome: &StatementOutcome) -> String {
-    let StatementOutcome { result, cost, .. } = outcome;
-    match result {
-        StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
-        StatementResult::Done(reply) => {
-            let rows = pluralize(reply.rows.len(), "row");
-            match cost.shards.len() {
-                0 => rows,
-                count => format!("{rows} from {count} of {}", pluralize(cost.shard_count, "shard")),
-            }
-        }
-        StatementResult::Partial { reply, unresponsive } => {
-            let rows = pluralize(reply.rows.len(), "row");
-            format!("partial result of {rows}: {}", no_response(unresponsive))
-        }
-        StatementResult::Error(error) => error.to_string(),
-        StatementResult::TimedOut(nodes) if nodes.is_empty() => {
-            String::from("timed out in the queue")
-        }
-        StatementResult::TimedOut(peers) => format!("timed out: {}", no_response(peers)),
-        StatementResult::Unknown(peers) => format!("outcome unknown: {}", no_response(peers)),
-    }
-}
-
 /// Whether a scenario's `when` can wait for a part's event of this kind.
 fn is_trigger(kind: &str) -> bool {
     crate::keywords::EVENTS.iter().any(|doc| doc.keyword == kind)
@@ -314,11 +249,8 @@ pub fn event(event: &SqlEvent, nodes: &NodeTable) -> EventDescription {
                 StatementResult::TimedOut(_) | StatementResult::Unknown(_) => "statement-timed-out",
             };
             let StatementOutcome { client, text, latency, .. } = &**outcome;
-            let text = format!(
-                "{client}, after {latency}: {} ({})",
-                describe_outcome(outcome),
-                abbreviate(text)
-            );
+            let text =
+                format!("{client}, after {latency}: {} ({})", outcome.summary(), abbreviate(text));
             operation(kind, text)
         }
         SqlEvent::Blocked { client, text, blockers } if blockers.is_empty() => {
@@ -452,6 +384,34 @@ pub fn timeline_marker(event: &SqlEvent) -> TimelineMarker {
 #[must_use]
 pub fn bytes(count: u64) -> String {
     Number::bytes(count).format().to_string()
+}
+
+impl shardlab_sharding::display::DescribeService for SqlService {
+    fn describe_batch(batch: &TransferBatch) -> String {
+        format!(
+            "{} and {}",
+            pluralize(batch.row_count(), "row"),
+            pluralize(batch.change_count(), "change")
+        )
+    }
+
+    fn describe_cursor(cursor: &TransferCursor) -> String {
+        format!("round {}", cursor.round)
+    }
+
+    fn describe_output(_: GroupId, output: &LogOutput) -> EventDescription {
+        let text = match output {
+            LogOutput::Shard(applied) => format!("applies {}", shard_call(&applied.call)),
+            LogOutput::Maintained { collected_versions } => format!(
+                "closes a timestamp and collects {}",
+                pluralize(*collected_versions, "old version")
+            ),
+            LogOutput::Metadata(metadata) => {
+                format!("stores revision {} of the metadata", metadata.revision)
+            }
+        };
+        EventDescription::new(TimelineLane::Network, "applied", text)
+    }
 }
 
 #[cfg(test)]

@@ -100,7 +100,6 @@ fn summarize_reply(reply: &Reply) -> String {
 pub fn first_result_since(view: LabView<'_, Process>, at: Time) -> Option<String> {
     let completed = &view.lab_metrics()?.completed;
     let outcome = &completed.iter().find(|statement| statement.at >= at)?.outcome;
-    let result =
-        outcome.result.reply().map_or_else(|| display::describe_outcome(outcome), summarize_reply);
+    let result = outcome.result.reply().map_or_else(|| outcome.summary(), summarize_reply);
     Some(format!("Result of “{}”: {result}", display::abbreviate(&outcome.text)))
 }

@@ -5,11 +5,14 @@
 use crate::cost::StatementCost;
 use crate::parts::{Deployment, PartId, Payload};
 use crate::service::SqlService;
+use alloc::format;
 use alloc::rc::Rc;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::Duration;
 use shardlab_base::hash::tagged;
+use shardlab_base::number::pluralize;
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::message::ShardingEvent;
@@ -229,7 +232,7 @@ impl StatementOutcome {
 
     /// The result as a database driver would report it.
     pub fn to_sql_result(&self) -> SqlResult<Reply> {
-        let error = |state| Err(SqlError::new(state, crate::display::describe_outcome(self)));
+        let error = |state| Err(SqlError::new(state, self.summary()));
         match &self.result {
             StatementResult::Done(reply) => Ok(reply.clone()),
             StatementResult::Error(error) => Err(error.clone()),
@@ -248,5 +251,48 @@ impl StatementOutcome {
     #[must_use]
     pub fn is_timed_out(&self) -> bool {
         matches!(self.result, StatementResult::TimedOut(_) | StatementResult::Unknown(_))
+    }
+
+    /// Summarizes a result, as in `INSERT 1` or `3 rows from 2 of 4 shards`.
+    #[must_use]
+    pub fn summary(&self) -> String {
+        let Self { result, cost, .. } = self;
+        match result {
+            StatementResult::Done(reply) if reply.columns.is_empty() => reply.command_tag.clone(),
+            StatementResult::Done(reply) => {
+                let rows = pluralize(reply.rows.len(), "row");
+                match cost.shards.len() {
+                    0 => rows,
+                    count => {
+                        format!("{rows} from {count} of {}", pluralize(cost.shard_count, "shard"))
+                    }
+                }
+            }
+            StatementResult::Partial { reply, unresponsive } => {
+                let rows = pluralize(reply.rows.len(), "row");
+                format!("partial result of {rows}: {}", no_response(unresponsive))
+            }
+            StatementResult::Error(error) => error.to_string(),
+            StatementResult::TimedOut(nodes) if nodes.is_empty() => {
+                String::from("timed out in the queue")
+            }
+            StatementResult::TimedOut(peers) => format!("timed out: {}", no_response(peers)),
+            StatementResult::Unknown(peers) => format!("outcome unknown: {}", no_response(peers)),
+        }
+    }
+}
+
+/// Names the silent peers, as in `s1 and the controller are unresponsive`.
+fn no_response(peers: &[Peer]) -> String {
+    let name = |peer: &Peer| match peer {
+        Peer::Shard(shard) => format!("s{}", shard.0),
+        Peer::Controller => "the controller".into(),
+        Peer::Gateway => "the gateway".into(),
+    };
+    match &peers.iter().map(name).collect::<Vec<String>>()[..] {
+        [first @ .., last] if !first.is_empty() => {
+            format!("{} and {last} are unresponsive", first.join(", "))
+        }
+        names => format!("{} is unresponsive", names.concat()),
     }
 }

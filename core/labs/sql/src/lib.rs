@@ -53,6 +53,7 @@
 
 extern crate alloc;
 
+mod admission;
 pub mod bugs;
 pub mod build;
 pub mod clients;

@@ -20,7 +20,7 @@ use shardlab_sharding::controller::ControllerCommand;
 use shardlab_sharding::message::{HEADER_BYTES, ShardingMessage, ShardingTimer};
 use shardlab_sql::metadata::{CallIdentity, MetadataReply, MetadataRequest, MetadataResponse};
 use shardlab_sql::shard::{ShardRequest, ShardResponse, WireSize};
-use shardlab_sql::txn::{Timestamp, TxnContext, TxnRef};
+use shardlab_sql::txn::{Outcome, Timestamp, TxnContext, TxnRef};
 use shardlab_sql::{SqlError, Value};
 use shardlab_workload::{TrafficSpec, Unhashed, WorkloadChange};
 
@@ -347,7 +347,7 @@ impl Message {
             // `Deploy` is repeated even if no part is new, and shows that its sender is up.
             Self::Ping(_) | Self::Pong { .. } | Self::Deploy(_) => "keep-alive",
             Self::Part(_, payload) => payload.kind(),
-            Self::Shard(_, call) => crate::display::request_kind(&call.request),
+            Self::Shard(_, call) => request_kind(&call.request),
             Self::ShardReply(_) => "response",
             Self::NotLeader { .. } => "not leader",
             Self::NotServed { .. } => "not served",
@@ -452,5 +452,30 @@ tagged!(Timer {
 impl From<ShardingTimer> for Timer {
     fn from(timer: ShardingTimer) -> Self {
         Self::Sharding(timer)
+    }
+}
+
+/// A word or two that label the request in traces.
+pub(crate) fn request_kind(request: &ShardRequest) -> &'static str {
+    match request {
+        ShardRequest::Run { .. } => "read",
+        ShardRequest::Probe { .. } => "probe",
+        ShardRequest::AwaitLock(_) => "await lock",
+        ShardRequest::Changes { .. } => "read changes",
+        ShardRequest::Export { .. } => "export",
+        ShardRequest::Verify { .. } => "verify",
+        ShardRequest::Lock { .. } => "lock",
+        ShardRequest::Write { .. } | ShardRequest::Modify(_) => "write",
+        ShardRequest::Release => "release",
+        ShardRequest::Prepare => "prepare",
+        ShardRequest::Commit { .. } | ShardRequest::Finish(Outcome::Committed(_)) => "commit",
+        ShardRequest::Finish(Outcome::Aborted) | ShardRequest::AbortUnprepared => "abort",
+        ShardRequest::Fence(_) => "fence",
+        ShardRequest::Import(_) => "import",
+        ShardRequest::StageSchema(_) => "stage schema",
+        ShardRequest::LookUp { .. } => "look up keys",
+        ShardRequest::Hold(_) => "hold",
+        ShardRequest::BuildIndexes(_) => "build index",
+        ShardRequest::Backfill(_) => "backfill",
     }
 }

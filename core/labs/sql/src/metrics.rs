@@ -22,7 +22,7 @@ mod untested;
 use crate::event::{SqlEvent, StatementOutcome};
 use crate::hosting::observation::{self, ServerDisks};
 use crate::keywords::STATEMENT_METRICS;
-use crate::parts::{Observers, ClusterState, Observation};
+use crate::parts::{ClusterState, Observation, Observers};
 use crate::service::{LogOutput, SqlService};
 use crate::{Message, Spec};
 use alloc::collections::BTreeSet;
@@ -490,7 +490,9 @@ fn record_sent(metrics: &mut SqlMetrics, message: &Message, transmission: Transm
     }
     let in_workload = metrics.workload.has_traffic();
     if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
-        metrics.parts.notify(transmission.sent, Observation::Charged(charge, &metrics.transfer.geography));
+        metrics
+            .parts
+            .notify(transmission.sent, Observation::Charged(charge, &metrics.transfer.geography));
     }
     for observer in metrics.parts.iter_mut() {
         observer.on_sent(&observation::sent_message(message), transmission);

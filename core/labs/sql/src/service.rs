@@ -15,18 +15,12 @@
 //! **Invariant:** applying an entry is deterministic. Whatever only the leader knows, such as the
 //! latest timestamp, is written into the command.
 
-use crate::display;
 use crate::message::ShardCall;
-use alloc::format;
 use alloc::rc::Rc;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
-use shardlab_base::description::{EventDescription, TimelineLane};
 use shardlab_base::hash::StableHasher;
-use shardlab_base::number::pluralize;
 use shardlab_raft::Index;
-use shardlab_raft::host::GroupId;
 use shardlab_sharding::Service;
 use shardlab_sharding::app::{ApplyResult, ReplicaState};
 use shardlab_sharding::catch_up::CopyStep;
@@ -333,32 +327,6 @@ impl Service for SqlService {
 
     fn handoff_bytes(handoff: &Handoff) -> u64 {
         handoff.unsent_bytes
-    }
-
-    fn describe_batch(batch: &TransferBatch) -> String {
-        format!(
-            "{} and {}",
-            pluralize(batch.row_count(), "row"),
-            pluralize(batch.change_count(), "change")
-        )
-    }
-
-    fn describe_cursor(cursor: &TransferCursor) -> String {
-        format!("round {}", cursor.round)
-    }
-
-    fn describe_output(_: GroupId, output: &LogOutput) -> EventDescription {
-        let text = match output {
-            LogOutput::Shard(applied) => format!("applies {}", display::shard_call(&applied.call)),
-            LogOutput::Maintained { collected_versions } => format!(
-                "closes a timestamp and collects {}",
-                pluralize(*collected_versions, "old version")
-            ),
-            LogOutput::Metadata(metadata) => {
-                format!("stores revision {} of the metadata", metadata.revision)
-            }
-        };
-        EventDescription::new(TimelineLane::Network, "applied", text)
     }
 
     fn output_trigger(output: &LogOutput) -> Option<&'static str> {

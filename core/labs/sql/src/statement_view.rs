@@ -4,7 +4,6 @@
 //! executions of a query that are worth comparing. `lib.rs` defines stages and hedged reads.
 
 use super::cost::{CostEntry, StatementCost};
-use super::display;
 use super::event::{Peer, StatementOutcome, StatementResult};
 use super::metrics::CompletedStatement;
 use alloc::format;
@@ -175,7 +174,7 @@ impl StatementView {
         let (reply, cost) = (outcome.result.reply(), &outcome.cost);
         let message = match &outcome.result {
             StatementResult::Error(error) => error.render(&outcome.text),
-            _ => display::describe_outcome(outcome),
+            _ => outcome.summary(),
         };
         let mut plan = Vec::new();
         if let Some(tree) = &outcome.plan {

@@ -10,7 +10,7 @@
 mod early_truncation;
 mod lsm;
 
-pub(crate) use lsm::TreeVersion;
+use super::tree_version::TreeVersion;
 pub use lsm::{Lookup, RunPlace, SortedFile, SortedRunView};
 
 use crate::Process;

@@ -42,6 +42,7 @@ pub mod metrics;
 mod preload;
 pub mod reference_model;
 pub mod spec;
+mod tree_version;
 pub mod view_model;
 pub mod workload;
 

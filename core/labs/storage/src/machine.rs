@@ -9,8 +9,8 @@
 //! timers, trace events and disk I/O. Effects issued after a `persist` in the same step are held
 //! back until that write completes. The crate's root defines *worker* and *snapshot reader*.
 
-use super::closeup::TreeVersion;
 use super::message::{CompletedStorageOp, EngineEvent, OpContext, RecoveryReport, Timer};
+use super::tree_version::TreeVersion;
 use super::workload::{EngineWorkload, PlannedOp, SnapshotWindow};
 use super::{Message, Request};
 use alloc::boxed::Box;

@@ -14,32 +14,15 @@
 //! missing from the trace. The history then learns the transaction's writes from the commit itself.
 
 use super::history::{EngineId, History};
-use super::log::{RowWrite, RowWrites};
-use super::message::{DatabaseEvent, StepOutcome, UNKNOWN_VERSION, WrittenVersion};
+use super::log::RowWrite;
+use super::message::{DatabaseEvent, PendingCommit, UNKNOWN_VERSION, WrittenVersion};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
-/// A commit whose write has been issued, but may not be durable yet.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub struct PendingCommit {
-    pub rows: RowWrites,
-    /// A scripted session's commit step; `None` for a workload client.
-    pub step: Option<Rc<StepOutcome>>,
-}
-
 impl PendingCommit {
-    /// `acknowledgment` is the event that will report the commit once `rows` are durable.
-    pub(super) fn new(rows: RowWrites, acknowledgment: &DatabaseEvent) -> Self {
-        let step = match acknowledgment {
-            DatabaseEvent::StepExecuted(outcome) => Some(outcome.clone()),
-            _ => None,
-        };
-        Self { rows, step }
-    }
-
     fn is_acknowledged_by(&self, event: &DatabaseEvent) -> bool {
         match (event, &self.step) {
             (DatabaseEvent::StepExecuted(outcome), Some(step)) => outcome == step,

@@ -7,10 +7,10 @@
 
 use super::clients::{self, WorkloadClients};
 use super::database::Database;
-use super::in_doubt::PendingCommit;
 use super::level::DatabaseProduct;
 use super::log::{RowWrite, RowWrites, TableApp, VALUE_BYTES};
 use super::message::NamedRow;
+use super::message::PendingCommit;
 use super::replica::{self, Replica};
 use super::session_clients::SessionClients;
 use super::{DatabaseEvent, Message, Request, Timer};

@@ -6,7 +6,6 @@
 //!
 //! `tagged!` implements `Hash` with fixed variant tags, which keeps a run's trace hash stable.
 
-use super::in_doubt::PendingCommit;
 use super::log::{CommitRecord, RowWrites, TableApp};
 use super::step::{SessionCommand, SessionStep};
 use super::workload::TxnWorkload;
@@ -491,3 +490,22 @@ tagged!(StepError {
     16 WrongTimestampKind,
     17 UnlistableRow(payload),
 });
+
+/// A commit whose write has been issued, but may not be durable yet.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct PendingCommit {
+    pub rows: RowWrites,
+    /// A scripted session's commit step; `None` for a workload client.
+    pub step: Option<Rc<StepOutcome>>,
+}
+
+impl PendingCommit {
+    /// `acknowledgment` is the event that will report the commit once `rows` are durable.
+    pub(super) fn new(rows: RowWrites, acknowledgment: &DatabaseEvent) -> Self {
+        let step = match acknowledgment {
+            DatabaseEvent::StepExecuted(outcome) => Some(outcome.clone()),
+            _ => None,
+        };
+        Self { rows, step }
+    }
+}

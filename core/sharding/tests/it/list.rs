@@ -1,7 +1,6 @@
 //! A minimal embedder, whose shards are append-only lists.
 
 use shardlab_base::Rng;
-use shardlab_base::description::{EventDescription, TimelineLane};
 use shardlab_base::hash::StableHasher;
 use shardlab_base::machine::{Context, Input, Machine};
 use shardlab_raft::host::{Durable, GroupId, Write};
@@ -102,18 +101,6 @@ impl Service for List {
 
     fn handoff_bytes((): &()) -> u64 {
         0
-    }
-
-    fn describe_batch(batch: &Vec<u8>) -> String {
-        format!("{batch:?}")
-    }
-
-    fn describe_cursor(cursor: &usize) -> String {
-        cursor.to_string()
-    }
-
-    fn describe_output(_: GroupId, (): &()) -> EventDescription {
-        EventDescription::new(TimelineLane::Network, "applied", String::new())
     }
 }
 

@@ -11,11 +11,11 @@
 
 use super::Node;
 use crate::bugs::Bug;
-use crate::closeup::PeerBelief;
 use crate::machine::ProcessContext;
 use crate::message::KnownHeartbeat;
 use crate::{Message, QuorumEvent, Timer};
 use alloc::collections::BTreeMap;
+use serde::Serialize;
 use shardlab_base::{Duration, NodeId};
 
 /// One node's own heartbeat, and the highest that it has seen of each peer.
@@ -30,6 +30,16 @@ struct Peer {
     heartbeat: u64,
     /// Counting rounds instead of time keeps a node that was paused from suspecting all others.
     silent_rounds: u32,
+}
+
+/// What gossip and timeouts have told one node about another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub struct PeerBelief {
+    /// The peer's highest heartbeat counter that has reached this node.
+    pub heartbeat: u64,
+    /// The number of gossip rounds since that counter last rose.
+    pub silent_rounds: u32,
+    pub is_suspected: bool,
 }
 
 impl Node {

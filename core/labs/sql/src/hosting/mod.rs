@@ -1,10 +1,9 @@
 //! Connects the parts, which are a crate of their own, to this lab.
 //!
 //! The parts know nothing of the lab's types. This module translates their effects into the lab's
-//! messages, timers and trace events, `observation` translates in the other direction for their
-//! observers, and `admission` delivers the commands that deploy them.
+//! messages, timers and trace events, and `observation` translates in the other direction for their
+//! observers. The commands that deploy them are delivered by `language::admission`.
 
-pub(crate) mod admission;
 pub(crate) mod observation;
 
 use crate::machine::ProcessContext;

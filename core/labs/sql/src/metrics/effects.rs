@@ -1,7 +1,6 @@
 //! Translates the lab's events into the request counts that all labs share.
 
 use crate::SqlEvent;
-use crate::display::describe_outcome;
 use crate::event::{StatementOutcome, StatementResult};
 use alloc::format;
 use alloc::string::String;
@@ -42,7 +41,7 @@ pub(super) fn effect_of(event: &SqlEvent) -> EventEffect<'_> {
 impl ReportedResult for StatementOutcome {
     /// Quotes a result of one cell, because "1 row" would hide that a count is zero.
     fn answer_text(&self) -> String {
-        let (latency, summary) = (self.latency, describe_outcome(self));
+        let (latency, summary) = (self.latency, self.summary());
         if let StatementResult::Done(reply) = &self.result
             && let [row] = &reply.rows[..]
             && let [value] = &row[..]

@@ -76,11 +76,7 @@ fn describe_error(event: &SqlEvent) -> Option<String> {
         SqlEvent::Completed(outcome) if outcome.result.reply().is_none() => {
             // The statement's first word names it, as in `INSERT by ann`.
             let command = scan(&outcome.text).find(|token| token.text != "(")?.text.to_uppercase();
-            format!(
-                "{command} by {}: {}",
-                outcome.client,
-                crate::display::describe_outcome(outcome)
-            )
+            format!("{command} by {}: {}", outcome.client, outcome.summary())
         }
         SqlEvent::Workload(TrafficEvent::SetupFailed { error }) => {
             format!("workload set-up: {error}")

@@ -244,7 +244,7 @@ fn shard_call_kind(call: &ShardCall) -> SpanKind {
     let request = &call.request;
     if matches!(request, ShardRequest::AwaitLock(_)) {
         SpanKind::Wait
-    } else if display::request_kind(request) == "commit" || request.commits_in_one_phase() {
+    } else if crate::message::request_kind(request) == "commit" || request.commits_in_one_phase() {
         SpanKind::Commit
     } else {
         SpanKind::Shard
@@ -252,7 +252,7 @@ fn shard_call_kind(call: &ShardCall) -> SpanKind {
 }
 
 fn describe_shard_call(call: &ShardCall) -> String {
-    let verb = display::request_kind(&call.request);
+    let verb = crate::message::request_kind(&call.request);
     let action = match &call.request {
         ShardRequest::AwaitLock(blockers) => {
             let clients: Vec<_> = blockers.iter().map(|blocker| &*blocker.client).collect();

@@ -96,8 +96,7 @@ fn simulated_cluster_matches_in_process_cluster() {
 }
 
 pub(crate) fn summaries(session: &Session) -> Vec<String> {
-    let describe =
-        |outcome: &StatementOutcome| shardlab_lab_sql::display::describe_outcome(outcome);
+    let describe = |outcome: &StatementOutcome| outcome.summary();
     completed_statements(session).iter().map(|statement| describe(&statement.outcome)).collect()
 }
 

@@ -8,9 +8,8 @@
 use super::EntryView;
 use alloc::collections::BTreeSet;
 use alloc::vec::Vec;
-use core::hash::{Hash, Hasher};
+use core::hash::Hasher;
 use serde::Serialize;
-use shardlab_base::hash::StableHasher;
 use shardlab_storage::disk::entry::sort_and_keep_newest;
 use shardlab_storage::disk::lsm::table::SsTable;
 use shardlab_storage::disk::wal::Wal;
@@ -57,36 +56,6 @@ pub enum Lookup {
     Found,
     /// The file has a tombstone, which ends the read and hides any older value.
     Deleted,
-}
-
-/// Identifies the arrangement of a tree's memtables and files, on which the path of a read depends.
-///
-/// The engine does not record which files a read consults, so the close-up repeats the search. That
-/// yields the real path only in the tree that the read saw. For example, a read may find its key in
-/// the frozen memtable, whereas the same search finds it in level 0 once the flush has ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TreeVersion {
-    /// A digest of the files and their levels.
-    files: u64,
-    /// A stalled write can reach the memtable after a later read has begun.
-    logged_writes: u64,
-    is_flushing: bool,
-}
-
-impl TreeVersion {
-    pub(crate) fn of(tree: &Lsm) -> Self {
-        let mut hasher = StableHasher::default();
-        for (level, runs) in tree.levels().runs_by_level.iter().enumerate() {
-            for table in runs.iter().flatten() {
-                (level, table.file).hash(&mut hasher);
-            }
-        }
-        Self {
-            files: hasher.finish(),
-            logged_writes: tree.logged_writes(),
-            is_flushing: tree.flush_progress().is_some(),
-        }
-    }
 }
 
 /// A visit of all files from the newest to the oldest.
@@ -148,7 +117,7 @@ fn frozen_entries(files: &Files, active: &[Entry]) -> Vec<Entry> {
 }
 
 /// Lists the runs from the newest to the oldest. The lookups repeat the search for `read_key` in
-/// the present tree, so the caller must check that the read saw this [`TreeVersion`].
+/// the present tree, so the caller must check that the read saw this `TreeVersion`.
 pub(super) fn runs(tree: &Lsm, files: &Files, read_key: Option<Key>) -> Vec<SortedRunView> {
     let mut walk = Walk { sought: read_key, ..Walk::default() };
     let mut in_memory = |place, entries: &[Entry]| SortedRunView {

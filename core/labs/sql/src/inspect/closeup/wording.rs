@@ -1,7 +1,7 @@
 //! Puts requests, clients and failures into the words of a lesson instead of the simulator's.
 
-use crate::display::{describe_outcome, request_kind};
 use crate::event::{Peer, StatementOutcome, StatementResult};
+use crate::message::request_kind;
 use crate::parts::ClientId;
 use alloc::format;
 use alloc::string::String;
@@ -27,7 +27,7 @@ pub(super) fn outcome_message(outcome: &StatementOutcome) -> String {
         StatementResult::Partial { unresponsive, .. } => ("Partial result", &unresponsive[..]),
         StatementResult::TimedOut(peers) if !peers.is_empty() => ("Timed out", &peers[..]),
         StatementResult::Unknown(peers) => ("Outcome unknown", &peers[..]),
-        _ => return describe_outcome(outcome),
+        _ => return outcome.summary(),
     };
     let name = |peer: &Peer| match peer {
         Peer::Shard(shard) => format!("shard {}", shard.index()),

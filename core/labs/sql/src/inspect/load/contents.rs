@@ -115,14 +115,20 @@ pub(super) fn parts_in_force<'s>(
 
 /// The clients' tokens for retries; `None` unless their retry policy has a budget.
 pub(super) fn retry_budget(state: &ClusterState<'_>) -> Option<Bucket> {
-    let level = parts_in_force(state).find_map(|part| match part.observer.view()? { ObserverView::RetryBudget(level) => Some(level), _ => None, })?;
+    let level = parts_in_force(state).find_map(|part| match part.observer.view()? {
+        ObserverView::RetryBudget(level) => Some(level),
+        _ => None,
+    })?;
     Some(Bucket::new("Retry budget".into(), level))
 }
 
 /// A gateway's buckets for reads; `None` without a throttle.
 pub(super) fn buckets(state: &ClusterState<'_>, node: NodeId) -> Option<Contents> {
     let Process::Gateway(gateway) = state.view.cluster.machine(node)? else { return None };
-    let throttle = parts_in_force(state).find_map(|part| match part.observer.view()? { ObserverView::Throttle(throttle) => Some(throttle), _ => None, })?;
+    let throttle = parts_in_force(state).find_map(|part| match part.observer.view()? {
+        ObserverView::Throttle(throttle) => Some(throttle),
+        _ => None,
+    })?;
     let levels = gateway.read_tokens(&throttle, state.view.cluster.now());
     let title = |shard: usize| match levels.len() {
         1 if state.shard_ids().count() == 1 => String::from("Token bucket"),
