@@ -1,7 +1,9 @@
 //! Behaviour that involves more than one lab (a simulated system, such as `ring` or `raft`).
 
 use shardlab::LABS;
-use shardlab::labs::quorum::inspect::{hints, key_replicas, merkle_diffs, most_divergent_key};
+use shardlab::labs::quorum::view::inspect::{
+    hints, key_replicas, merkle_diffs, most_divergent_key,
+};
 use shardlab::scenario::parse;
 use shardlab::session::Session;
 use shardlab_testkit::{assert_holds, open, run_headless};

@@ -58,18 +58,18 @@ fn exists(session: &Session, target: &Target) -> bool {
         }
         // The evidence may be that this node lacks the entries, but then another one has them.
         Target::Entries { node, indexes } => {
-            let replicas = raft::view_model::replicas(session);
+            let replicas = raft::view::view_model::replicas(session);
             replicas.iter().any(|replica| replica.name == *node)
                 && replicas.iter().any(|replica| replica.last_index >= *indexes.end())
         }
         Target::Shard(number) => clusters.any(|cluster| has_shard(session, cluster, *number)),
         Target::Row(key) => clusters.any(|cluster| has_row(session, cluster, key)),
         Target::Transfer(number) => clusters
-            .filter_map(|cluster| commit::view_model::bank(session, cluster))
+            .filter_map(|cluster| commit::view::view_model::bank(session, cluster))
             .flat_map(|bank| bank.transfers)
             .any(|transfer| transfer.name == format!("transfer {number}")),
         Target::Statement(client) => clusters
-            .flat_map(|cluster| sql::view_model::statements(session, cluster))
+            .flat_map(|cluster| sql::view::view_model::statements(session, cluster))
             .any(|statement| statement.client == *client),
         // Only the page knows the parts of a picture, so an example cannot rest its evidence on one.
         Target::Part(_) => false,
@@ -77,19 +77,20 @@ fn exists(session: &Session, target: &Target) -> bool {
 }
 
 fn has_shard(session: &Session, cluster: usize, number: u64) -> bool {
-    if let Some(database) = sql::view_model::cluster(session, cluster) {
+    if let Some(database) = sql::view::view_model::cluster(session, cluster) {
         return number < database.shards.len() as u64;
     }
-    let groups =
-        shards::view_model::store(session, cluster).into_iter().flat_map(|store| store.groups);
+    let groups = shards::view::view_model::store(session, cluster)
+        .into_iter()
+        .flat_map(|store| store.groups);
     groups.flat_map(|group| group.tiles).any(|tile| tile.shard == format!("s{number}"))
 }
 
 fn has_row(session: &Session, cluster: usize, key: &str) -> bool {
-    if let Some(database) = transactions::view_model::database(session, cluster) {
+    if let Some(database) = transactions::view::view_model::database(session, cluster) {
         return database.rows.iter().any(|row| &*row.name == key);
     }
-    quorum::view_model::key_replicas(session, cluster, key)
+    quorum::view::view_model::key_replicas(session, cluster, key)
         .is_some_and(|replicas| replicas.copies.iter().any(|copy| !copy.values.is_empty()))
 }
 

@@ -1,7 +1,7 @@
 //! SQL clusters that run beyond the event budget of a batch, and statements at the end of a run.
 
 use shardlab::LABS;
-use shardlab::labs::sql::view_model;
+use shardlab::labs::sql::view::view_model;
 use shardlab::session::{BATCH_EVENT_BUDGET, Duration, Limits, Session, Time};
 use shardlab_testkit::assert_holds;
 

@@ -121,8 +121,8 @@ impl SessionPair<'_> {
         self.check(Session::alerts);
         self.check(Session::latencies);
         self.check(Session::node_loads);
-        self.check(ring::view_model::final_transfers);
-        self.check(placement::view_model::final_moves);
+        self.check(ring::view::view_model::final_transfers);
+        self.check(placement::view::view_model::final_moves);
         for metric in self.unlimited.final_metrics() {
             self.check(|session| session.series(&metric.name));
         }
@@ -158,15 +158,15 @@ impl SessionPair<'_> {
     }
 
     fn compare_labs(&mut self) {
-        self.check(ids::view_model::recent_ids);
-        self.check(placement::view_model::analyses);
-        self.check(placement::view_model::moves);
-        self.check(transactions::view_model::databases);
+        self.check(ids::view::view_model::recent_ids);
+        self.check(placement::view::view_model::analyses);
+        self.check(placement::view::view_model::moves);
+        self.check(transactions::view::view_model::databases);
         for cluster in self.unlimited.clusters_of::<ids::Process>() {
-            self.check(|session| ids::view_model::generators(session, cluster));
+            self.check(|session| ids::view::view_model::generators(session, cluster));
         }
         for cluster in self.unlimited.clusters_of::<storage::Process>() {
-            self.check(|session| storage::view_model::engine(session, cluster));
+            self.check(|session| storage::view::view_model::engine(session, cluster));
         }
         self.compare_commit();
         self.compare_quorum();
@@ -176,47 +176,49 @@ impl SessionPair<'_> {
     }
 
     fn compare_commit(&mut self) {
-        self.check(commit::view_model::imbalances);
-        self.check(commit::view_model::transfer_costs);
+        self.check(commit::view::view_model::imbalances);
+        self.check(commit::view::view_model::transfer_costs);
         for cluster in self.unlimited.clusters_of::<commit::Process>() {
-            let bank = self.check(|session| commit::view_model::bank(session, cluster));
+            let bank = self.check(|session| commit::view::view_model::bank(session, cluster));
             for transfer in bank.iter().flat_map(|bank| sample(&bank.transfers)) {
-                self.check(|session| commit::sequence::sequence(session, cluster, &transfer.name));
+                self.check(|session| {
+                    commit::view::sequence::sequence(session, cluster, &transfer.name)
+                });
             }
         }
     }
 
     fn compare_quorum(&mut self) {
-        self.check(quorum::view_model::tree_differences);
+        self.check(quorum::view::view_model::tree_differences);
         for cluster in self.unlimited.clusters_of::<quorum::Process>() {
-            self.check(|session| quorum::view_model::hints(session, cluster));
+            self.check(|session| quorum::view::view_model::hints(session, cluster));
             // The empty key selects that of the latest operation.
-            self.check(|session| quorum::quorum_sets::quorum_sets(session, cluster, ""));
+            self.check(|session| quorum::view::quorum_sets::quorum_sets(session, cluster, ""));
         }
     }
 
     fn compare_raft(&mut self) {
-        self.check(raft::view_model::clients);
-        let replicas = self.check(raft::view_model::replicas);
+        self.check(raft::view::view_model::clients);
+        let replicas = self.check(raft::view::view_model::replicas);
         let Some(replica) = replicas.first() else { return };
         let cluster = replica.cluster as usize;
         for entry in sample(&replica.entries) {
             self.check(|session| {
-                raft::view_model::entry_history(session, cluster, entry.index, entry.term)
+                raft::view::view_model::entry_history(session, cluster, entry.index, entry.term)
             });
         }
     }
 
     fn compare_shards(&mut self) {
-        use shards::heat::{GridSize, HeatArea};
-        use shards::view_model;
+        use shards::view::heat::{GridSize, HeatArea};
+        use shards::view::view_model;
 
         self.check(view_model::stores);
         let (size, until) = (GridSize { columns: 16, rows: 8 }, self.unlimited.now());
         for cluster in self.check(view_model::clusters) {
             self.check(|session| view_model::gauge_samples(session, cluster));
             self.check(|session| view_model::alerts(session, cluster));
-            self.check(|session| shards::usage::usage_view(session, cluster));
+            self.check(|session| shards::view::usage::usage_view(session, cluster));
             let map = self.check(|session| view_model::heat_map(session, cluster, size, None));
             for range in map.iter().flat_map(|map| sample(&map.row_ranges)) {
                 let area = HeatArea { range: range.clone(), from: Time::ZERO, until };
@@ -226,7 +228,7 @@ impl SessionPair<'_> {
     }
 
     fn compare_sql(&mut self) {
-        use sql::view_model;
+        use sql::view::view_model;
 
         let earlier = Time(self.unlimited.now().0 / 2);
         for cluster in self.unlimited.clusters_of::<sql::Process>() {
@@ -235,16 +237,16 @@ impl SessionPair<'_> {
             self.check(|session| view_model::workload(session, cluster));
             self.check(|session| view_model::recent_queries(session, cluster));
             self.check(|session| view_model::schema_change(session, cluster));
-            self.check(|session| sql::inspect::activity_view(session, cluster));
-            self.check(|session| sql::fill::script(session, cluster));
-            self.check(|session| sql::heat::heat_map(session, cluster));
-            self.check(|session| sql::heat::cell_details(session, cluster, earlier, 0));
+            self.check(|session| sql::view::inspect::activity_view(session, cluster));
+            self.check(|session| sql::language::fill::script(session, cluster));
+            self.check(|session| sql::view::heat::heat_map(session, cluster));
+            self.check(|session| sql::view::heat::cell_details(session, cluster, earlier, 0));
             let statements = self.check(|session| view_model::statements(session, cluster));
             for seq in sample(&statements).map(|statement| statement.seq) {
                 self.check(|session| view_model::statement(session, seq));
                 self.check(|session| view_model::result_rows(session, seq, 0..LIST_LEN));
                 self.check(|session| view_model::baselines(session, seq));
-                self.check(|session| sql::waterfall::of_statement(session, seq));
+                self.check(|session| sql::view::waterfall::of_statement(session, seq));
             }
         }
     }

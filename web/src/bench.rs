@@ -87,7 +87,8 @@ pub async fn take_table_bytes() -> Result<usize, String> {
 /// Frees everything but the tables, and then asks the allocator how much freeing those returns.
 /// Unlike a sum of sizes, this counts a row only once if several replicas share it.
 fn table_bytes(session: Session) -> usize {
-    use shardlab::labs::sql::{Process, inspect};
+    use shardlab::labs::sql::Process;
+    use shardlab::labs::sql::view::inspect;
 
     #[expect(
         clippy::disallowed_methods,

@@ -4,7 +4,7 @@
 //! so grading one exercise would take a minute. Of Wasmtime's two compilers, this uses Winch. Its
 //! code is as fast as a browser's, and it is ready several times sooner than Cranelift's.
 
-use shardlab_lab_program::sandbox::{Export, Guest, GuestModule, Trap};
+use shardlab_lab_program::system::sandbox::{Export, Guest, GuestModule, Trap};
 use wasmtime::{Config, Engine, Func, Instance, Memory, Store, Strategy, TypedFunc};
 
 /// The module's own limits on recursion have to be reached first, as in a browser. This much still

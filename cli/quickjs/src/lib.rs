@@ -15,7 +15,7 @@ use std::rc::Rc;
 use std::sync::LazyLock;
 use std::{env, fs};
 
-use shardlab_lab_program::sandbox::{self, Engine, EngineProvider};
+use shardlab_lab_program::system::sandbox::{self, Engine, EngineProvider};
 
 /// The name under which `cargo xtask quickjs` installs the module in the tool directory.
 const INSTALLED_FILE: &str = "quickjs-3.12.0.wasm";

@@ -22,7 +22,7 @@ use std::time::Instant;
 use serde_json::{Value, json};
 use shardlab::LABS;
 use shardlab::labs::placement;
-use shardlab::labs::placement::views::{AnalysisView, ComparisonRow, STRATEGIES};
+use shardlab::labs::placement::view::views::{AnalysisView, ComparisonRow, STRATEGIES};
 use shardlab::session::csv::column_of;
 use shardlab::session::key_source::Files;
 use shardlab::session::{Diagnostic, Session};
@@ -193,7 +193,7 @@ fn analyze(
         return Err(PlaceError::InvalidOptions { diagnostics });
     }
     let unsupported = || PlaceError::UnsupportedStrategy(strategy.into());
-    let before = placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
+    let before = placement::view::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
         .ok_or_else(unsupported)?;
     while !session.compute(EVENTS_PER_STEP) {}
     let mut load_warning = None;
@@ -205,9 +205,9 @@ fn analyze(
         load_warning = Some(warning.message);
     }
     session.seek(session.end());
-    let after = placement::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
+    let after = placement::view::views::analysis_view(session.cluster_nodes(CLUSTER_INDEX))
         .ok_or_else(unsupported)?;
-    let row = placement::views::comparison_row(session.cluster_nodes(CLUSTER_INDEX))
+    let row = placement::view::views::comparison_row(session.cluster_nodes(CLUSTER_INDEX))
         .ok_or_else(unsupported)?;
     let lookup_ns = (0..TIMING_RUNS).map(|_| time_lookup_ns(&session)).fold(f64::MAX, f64::min);
     Ok(StrategyReport {
@@ -223,7 +223,8 @@ fn analyze(
 /// The mean wall-clock time to find a key's node, in nanoseconds.
 fn time_lookup_ns(session: &Session) -> f64 {
     let started = Instant::now();
-    let result = placement::views::benchmark_lookups(session.cluster_nodes(CLUSTER_INDEX), LOOKUPS);
+    let result =
+        placement::view::views::benchmark_lookups(session.cluster_nodes(CLUSTER_INDEX), LOOKUPS);
     let lookup_count = std::hint::black_box(result).lookup_count;
     started.elapsed().as_nanos() as f64 / lookup_count.max(1) as f64
 }

@@ -12,8 +12,8 @@ use std::path::PathBuf;
 
 use shardlab::LABS;
 use shardlab::labs::transactions::Process;
-use shardlab::labs::transactions::inspect::database;
-use shardlab::labs::transactions::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
+use shardlab::labs::transactions::view::inspect::database;
+use shardlab::labs::transactions::view::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
 use shardlab::scenario::{Interleavings, encode_link};
 use shardlab::session::{Limits, Session};
 

@@ -16,7 +16,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use shardlab::base::number::pluralize;
-use shardlab::labs::sql::command;
+use shardlab::labs::sql::language::command;
 use shardlab::sql::limits::DEFAULT_MEMORY_LIMIT;
 use shardlab::sql::parse::scanner::scan;
 use shardlab::sql::{Cluster, Dialect, Reply, Value, csv};

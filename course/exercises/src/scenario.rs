@@ -9,7 +9,7 @@
 
 use serde::{Deserialize, Serialize};
 use shardlab_base::text::token::{BLOCK_QUOTE, Token, tokenize};
-use shardlab_lab_program::view_model::{line_that_closes_block, with_blocks};
+use shardlab_lab_program::view::view_model::{line_that_closes_block, with_blocks};
 use shardlab_runtime::session::{MAX_SOURCE_BYTES, with_seed};
 
 use crate::markdown::Section;

@@ -2,7 +2,7 @@
 
 use shardlab::LABS;
 use shardlab::labs::placement;
-use shardlab::labs::placement::views::STRATEGIES;
+use shardlab::labs::placement::view::views::STRATEGIES;
 use shardlab::session::Session;
 use shardlab_bench_report::Measurement;
 
@@ -46,7 +46,7 @@ fn time_round(text: &str) -> RoundTimes {
         let step_ms = time_ms(|| session.compute(STEP_BUDGET)).elapsed_ms;
         // Clusters start up one at a time: keys are generated, then placed. Charge this step to the
         // phase that it was in.
-        let stage = placement::view_model::startup_stage(&session);
+        let stage = placement::view::view_model::startup_stage(&session);
         let placing = stage.clusters_done > current_cluster || stage.is_placing_keys;
         let phase_ms = if placing { &mut times_ms[current_cluster] } else { &mut keygen_ms };
         *phase_ms += step_ms;
@@ -55,7 +55,7 @@ fn time_round(text: &str) -> RoundTimes {
     for (cluster, ms) in session.clusters_of::<placement::Process>().into_iter().zip(&mut times_ms)
     {
         // Building the strategy's row of the comparison table simulates the join and the leave.
-        let row = time_ms(|| placement::views::comparison_row(session.cluster_nodes(cluster)));
+        let row = time_ms(|| placement::view::views::comparison_row(session.cluster_nodes(cluster)));
         assert!(row.result.is_some(), "every strategy should have placed its keys");
         *ms += row.elapsed_ms;
     }

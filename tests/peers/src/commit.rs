@@ -3,7 +3,7 @@
 use shardlab::LABS;
 use shardlab::base::Duration;
 use shardlab::base::number::pluralize;
-use shardlab::labs::commit::cost::SPANNER_LATENCIES;
+use shardlab::labs::commit::view::cost::SPANNER_LATENCIES;
 use shardlab::session::Session;
 use shardlab_bench_report::{Measurement, Peer};
 

@@ -10,7 +10,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use shardlab::base::Rng;
-use shardlab::labs::placement::views::STRATEGIES;
+use shardlab::labs::placement::view::views::STRATEGIES;
 use shardlab::session::benchmark::{RAFT_SCENARIO, RING_SCENARIO};
 use shardlab_bench_report::{Measurement, Peer, geometric_mean, median};
 

@@ -13,20 +13,14 @@
 
 extern crate alloc;
 
-pub mod bugs;
-pub mod build;
-pub mod display;
-pub mod inspect;
-pub mod invariants;
-pub mod keywords;
-pub mod machine;
-pub mod message;
-pub mod metrics;
-pub mod spec;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use machine::Process;
-pub use message::{Message, Request, Timer, TokenEvent};
-pub use spec::Spec;
+pub use language::spec::Spec;
+pub use system::machine::Process;
+pub use system::message::{Message, Request, Timer, TokenEvent};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, Registration};
 
@@ -36,24 +30,24 @@ pub static LAB: Registration = Registration::of::<Process>();
 impl Lab for Process {
     type Spec = Spec;
     type Event = TokenEvent;
-    type Metrics = metrics::TokenMetrics;
-    type Monitor = invariants::TokenMonitor;
-    type Invariant = invariants::TokenInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::TokenMetrics;
+    type Monitor = check::invariants::TokenMonitor;
+    type Invariant = check::invariants::TokenInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
+    const INFO: &LabInfo = &language::build::INFO;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
     // The functions that turn this lab's types into text for the event log and the inspector.
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_fields,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::state_fields,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::timeline_marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::timeline_marker,
     };
 }

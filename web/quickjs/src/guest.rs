@@ -9,7 +9,7 @@ use std::cell::RefCell;
 
 use js_sys::WebAssembly::{Instance, Memory, Module};
 use js_sys::{Object, RangeError, Reflect, Uint8Array};
-use shardlab_lab_program::sandbox::{Export, Guest, GuestModule, Trap};
+use shardlab_lab_program::system::sandbox::{Export, Guest, GuestModule, Trap};
 use wasm_bindgen::prelude::*;
 
 /// No exported function has more parameters.

@@ -14,7 +14,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use js_sys::{Promise, WebAssembly};
-use shardlab_lab_program::sandbox::{self, Engine, EngineProvider};
+use shardlab_lab_program::system::sandbox::{self, Engine, EngineProvider};
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::{JsFuture, future_to_promise};
 use web_sys::Response;

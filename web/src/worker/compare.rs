@@ -9,7 +9,8 @@
 
 use std::hint::black_box;
 
-use shardlab::labs::placement::{Process, view_model, views};
+use shardlab::labs::placement::Process;
+use shardlab::labs::placement::view::{view_model, views};
 use shardlab::session::{Limits, Session, Time};
 use shardlab_layout::unit;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};

@@ -8,7 +8,8 @@
 
 use std::cell::Cell;
 
-use shardlab::labs::sql::{Process, dry_run};
+use shardlab::labs::sql::Process;
+use shardlab::labs::sql::view::dry_run;
 use shardlab::session::{Duration, Edit, ExecutionBudget, Limits, Session, Time};
 use shardlab_worker::Attachments;
 use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};

@@ -19,7 +19,7 @@
 //! Imports come first in a module's numbering of functions. Their replacements go in front of the
 //! other functions, and the new helpers behind them, so no existing number changes.
 //!
-//! `core/labs/program/src/sandbox/guest.rs` describes the result from its user's side.
+//! `core/labs/program/src/system/sandbox/guest.rs` describes the result from its user's side.
 
 use std::collections::VecDeque;
 

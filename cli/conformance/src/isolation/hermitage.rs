@@ -14,9 +14,9 @@ use std::path::Path;
 
 use shardlab::LABS;
 use shardlab::labs::transactions::Process;
-use shardlab::labs::transactions::hermitage::{ANOMALIES, cell, known_difference};
-use shardlab::labs::transactions::inspect::{DatabaseView, database};
-use shardlab::labs::transactions::level::{LEVELS, PRODUCTS};
+use shardlab::labs::transactions::system::level::{LEVELS, PRODUCTS};
+use shardlab::labs::transactions::view::hermitage::{ANOMALIES, cell, known_difference};
+use shardlab::labs::transactions::view::inspect::{DatabaseView, database};
 use shardlab::session::Session;
 use shardlab_cli_support::fs;
 use shardlab_cli_support::terminal::format_table;

@@ -16,9 +16,9 @@
 mod translate;
 
 use shardlab::isolation::IsolationLevel;
-use shardlab::labs::transactions::hermitage::{known_difference, scenario};
-use shardlab::labs::transactions::level::DatabaseProduct;
-use shardlab::labs::transactions::message::{StepError, StepResult};
+use shardlab::labs::transactions::system::level::DatabaseProduct;
+use shardlab::labs::transactions::system::message::{StepError, StepResult};
+use shardlab::labs::transactions::view::hermitage::{known_difference, scenario};
 use shardlab::sql::parse::scanner::Syntax;
 
 use self::translate::{ends_transaction, translate_sql};

@@ -10,7 +10,7 @@
 
 use shardlab::LABS;
 use shardlab::base::Duration;
-use shardlab::labs::sql::command::to_scenario_line;
+use shardlab::labs::sql::language::command::to_scenario_line;
 use shardlab::labs::sql::{Process, SqlEvent};
 use shardlab::session::Session;
 use shardlab::sim::SimEventKind;

@@ -40,9 +40,9 @@ use service::{InstalledShard, MAX_NODES, Replicated, Service, Sharded};
 use shardlab::base::NodeId;
 use shardlab::client::Op;
 use shardlab::client::{OpKind, Outcome, Reply};
-use shardlab::labs::raft::read_mode::ReadMode;
+use shardlab::labs::raft::system::read_mode::ReadMode;
 use shardlab::labs::shards::Spec;
-use shardlab::labs::shards::strategy::STRATEGIES;
+use shardlab::labs::shards::system::strategy::STRATEGIES;
 use shardlab::machine::RequestId;
 use shardlab::storage::{Key, Value};
 

@@ -16,12 +16,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use shardlab::base::{Duration, NodeId};
 use shardlab::client::{NodeEvent, Op, Reply, Timeouts};
-use shardlab::labs::raft::kv::KvOptions;
-use shardlab::labs::raft::read_mode::ReadMode;
-use shardlab::labs::raft::replica::ReplicaConfig;
-use shardlab::labs::shards::bugs::BugSet;
+use shardlab::labs::raft::system::kv::KvOptions;
+use shardlab::labs::raft::system::read_mode::ReadMode;
+use shardlab::labs::raft::system::replica::ReplicaConfig;
 use shardlab::labs::shards::configuration::ShardId;
 use shardlab::labs::shards::controller::ControllerCommand;
+use shardlab::labs::shards::system::bugs::BugSet;
 use shardlab::labs::shards::topology::FailureDomains;
 use shardlab::labs::shards::{ApplyResult, Spec};
 use shardlab::labs::{raft as replicated, shards};
@@ -118,7 +118,7 @@ impl Service for Replicated {
     }
 
     fn client_config(&self, node_count: u32) -> replicated::Config {
-        use replicated::router::{ClientConfig, RouterConfig};
+        use replicated::system::router::{ClientConfig, RouterConfig};
         let router_config = RouterConfig {
             replicas: (0..node_count).map(NodeId).collect(),
             read_mode: self.read_mode,
@@ -185,7 +185,7 @@ impl Service for Sharded {
     }
 
     fn client_config(&self, node_count: u32) -> shards::Config {
-        use shards::router::{ClientConfig, RouterConfig};
+        use shards::system::router::{ClientConfig, RouterConfig};
         let ClusterLayout { initial_config, controllers, .. } = self.layout(node_count);
         let router_config = RouterConfig {
             controllers,
@@ -214,7 +214,7 @@ impl Service for Sharded {
 
     fn installed_shard(event: &shards::ShardEvent) -> Option<InstalledShard> {
         let shards::ShardEvent::Sharding(event) = event else { return None };
-        let shards::message::ShardingEvent::Applied {
+        let shards::system::message::ShardingEvent::Applied {
             result: ApplyResult::Installed(installed),
             ..
         } = event

@@ -50,59 +50,14 @@
 
 extern crate alloc;
 
-mod atomicity_checker;
-mod audit_checker;
-mod audit_coverage;
-pub mod auditors;
-pub mod bugs;
-pub mod build;
-mod calvin;
-mod client_coordinator;
-pub mod clients;
-pub mod clock;
-pub mod closeup;
-pub mod command;
-pub mod coordinator;
-pub mod cost;
-pub mod display;
-pub mod escrow;
-pub mod expiry;
-pub mod group;
-pub mod imbalance;
-pub mod inspect;
-pub mod invariants;
-pub mod keywords;
-mod ledger;
-pub mod leg_history;
-pub mod lock_wait;
-pub mod machine;
-pub mod message;
-pub mod metrics;
-mod monitor;
-pub mod node;
-mod one_phase;
-mod parallel;
-mod participant;
-mod percolator;
-pub mod protocol;
-mod request_metrics;
-mod routing;
-mod saga;
-pub mod sequence;
-pub mod sequencer;
-mod serializability;
-pub mod settings;
-pub mod snapshot;
-pub mod spec;
-pub mod timeline;
-mod two_phase;
-pub mod view_model;
-mod waits_for;
-pub mod wal;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use machine::Process;
-pub use message::{BankEvent, Message, Request, Timer};
-pub use spec::Spec;
+pub use language::spec::Spec;
+pub use system::machine::Process;
+pub use system::message::{BankEvent, Message, Request, Timer};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo};
 
@@ -114,23 +69,23 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = BankEvent;
-    type Metrics = metrics::BankMetrics;
-    type Monitor = invariants::BankMonitor;
-    type Invariant = invariants::BankInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::BankMetrics;
+    type Monitor = check::invariants::BankMonitor;
+    type Invariant = check::invariants::BankInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
+    const INFO: &LabInfo = &language::build::INFO;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_fields,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::state_fields,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::marker,
     };
 }

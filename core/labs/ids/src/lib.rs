@@ -13,23 +13,14 @@
 
 extern crate alloc;
 
-mod archive;
-pub mod bugs;
-pub mod build;
-pub mod display;
-pub mod generator;
-pub mod inspect;
-pub mod invariants;
-pub mod keywords;
-pub mod message;
-pub mod metrics;
-mod queue;
-pub mod spec;
-pub mod view_model;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use generator::{GeneratorConfig, GeneratorNode as Process};
-pub use message::{GeneratorEvent, Message, Request, Timer};
-pub use spec::Spec;
+pub use language::spec::Spec;
+pub use system::generator::{GeneratorConfig, GeneratorNode as Process};
+pub use system::message::{GeneratorEvent, Message, Request, Timer};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo};
 
@@ -41,26 +32,26 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = GeneratorEvent;
-    type Metrics = metrics::IdMetrics;
-    type Monitor = invariants::NoMonitor;
-    type Invariant = invariants::IdInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::IdMetrics;
+    type Monitor = check::invariants::NoMonitor;
+    type Invariant = check::invariants::IdInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
+    const INFO: &LabInfo = &language::build::INFO;
     /// Planted bugs, each with its scenario keyword and description.
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_fields,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::state_fields,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
         // The name under which a scenario's `when` can wait for an event.
-        trigger: display::trigger,
+        trigger: view::display::trigger,
         // The mark that an event leaves on the timeline.
-        marker: display::marker,
+        marker: view::display::marker,
     };
 }

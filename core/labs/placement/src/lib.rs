@@ -4,7 +4,7 @@
 //! Simulating storage nodes would limit a scenario to far fewer keys, so this lab only looks up
 //! each key's owner. For example, `place a: jump, 10 nodes` followed by `at 1s join n11` reports
 //! that about one key in eleven moves. The lab also estimates the effect of vertical partitioning,
-//! in [`tables`].
+//! in [`system::tables`].
 //!
 //! # Terms
 //!
@@ -19,31 +19,14 @@
 
 extern crate alloc;
 
-pub mod analyzer;
-pub mod bugs;
-pub mod build;
-pub mod display;
-mod expected_movement;
-pub mod explain;
-mod fan_out;
-pub mod inspect;
-pub mod invariants;
-mod key_cache;
-mod key_map;
-pub mod keywords;
-mod membership;
-pub mod message;
-pub mod metrics;
-mod move_counts;
-pub mod report;
-pub mod spec;
-pub mod tables;
-pub mod view_model;
-pub mod views;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use analyzer::PlacementAnalyzer as Process;
-pub use message::{AnalyzerEvent, Message, Request, Timer, Write};
-pub use spec::Spec;
+pub use language::spec::Spec;
+pub use system::analyzer::PlacementAnalyzer as Process;
+pub use system::message::{AnalyzerEvent, Message, Request, Timer, Write};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo, PrecomputeHooks};
 
@@ -55,26 +38,26 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = AnalyzerEvent;
-    type Metrics = metrics::PlacementMetrics;
-    type Monitor = invariants::NoMonitor;
-    type Invariant = invariants::NoInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::PlacementMetrics;
+    type Monitor = check::invariants::NoMonitor;
+    type Invariant = check::invariants::NoInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
-    const PRECOMPUTE: Option<&dyn PrecomputeHooks<Self>> = Some(&build::Hooks);
+    const INFO: &LabInfo = &language::build::INFO;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
+    const PRECOMPUTE: Option<&dyn PrecomputeHooks<Self>> = Some(&language::build::Hooks);
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_fields,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::state_fields,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::marker,
     };
 }

@@ -18,7 +18,7 @@
 //! ```
 //!
 //! `machine.rs` turns the simulator's inputs into calls of the program, and is the place to start
-//! reading. [`sandbox`] runs and copies programs. `docs/design/programs.md` explains the design,
+//! reading. [`system::sandbox`] runs and copies programs. `docs/design/programs.md` explains the design,
 //! and `static/exercises/api.md` is the API that a program sees.
 //!
 //! # Terms
@@ -36,32 +36,17 @@
 
 extern crate alloc;
 
-mod build;
-mod client;
-pub mod config;
-mod disk;
-mod display;
-mod halt;
-mod inspect;
-mod inspection;
-mod invariants;
-pub mod keywords;
-mod limits;
-mod machine;
-pub mod message;
-mod metrics;
-mod protocol;
-mod replica;
-pub mod sandbox;
-mod spec;
-pub mod view_model;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use halt::{Exception, Halt, Position};
-pub use inspection::{Handler, Inspection};
-pub use machine::Process;
-pub use message::{Message, ProgramEvent};
-pub use protocol::{Ending, Json, sanitize};
-pub use spec::Spec;
+pub use language::spec::Spec;
+pub use system::halt::{Exception, Halt, Position};
+pub use system::inspection::{Handler, Inspection};
+pub use system::machine::Process;
+pub use system::message::{Message, ProgramEvent};
+pub use system::protocol::{Ending, Json, sanitize};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo};
 
@@ -73,24 +58,24 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = ProgramEvent;
-    type Metrics = metrics::ProgramMetrics;
-    type Monitor = invariants::ProgramMonitor;
-    type Invariant = invariants::ProgramInvariant;
+    type Metrics = check::metrics::ProgramMetrics;
+    type Monitor = check::invariants::ProgramMonitor;
+    type Invariant = check::invariants::ProgramInvariant;
     /// The user supplies the bugs.
     type Bug = !;
 
-    const INFO: &LabInfo = &build::INFO;
+    const INFO: &LabInfo = &language::build::INFO;
     const BUGS: &[BugDoc<Self::Bug>] = &[];
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_fields,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::state_fields,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::timeline_marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::timeline_marker,
     };
 }

@@ -9,8 +9,8 @@
 //! Unlike Dynamo, the ring is fixed and reads never consult hints. Failures are detected by
 //! timeouts and, optionally, by gossip.
 //!
-//! The protocol is in [`node`] and, for clients, in [`router`]. Both build on the data structures
-//! of [`replication`], and [`invariants`] checks them. A node's state machine sees only its inputs,
+//! The protocol is in [`system::node`] and, for clients, in [`system::router`]. Both build on the data structures
+//! of [`system::replication`], and [`check::invariants`] checks them. A node's state machine sees only its inputs,
 //! never another node, the simulator or the trace.
 //!
 //! # Terms
@@ -45,31 +45,14 @@
 
 extern crate alloc;
 
-pub mod availability;
-pub mod bugs;
-pub mod build;
-pub mod closeup;
-pub mod display;
-pub mod inspect;
-pub mod invariants;
-mod key_value;
-pub mod keywords;
-pub mod layout;
-pub mod machine;
-pub mod message;
-pub mod metrics;
-pub mod node;
-pub mod quorum_sets;
-mod read_attribution;
-pub mod record;
-pub mod replication;
-pub mod router;
-pub mod spec;
-pub mod view_model;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use machine::{Config, Durable, Process};
-pub use message::{Message, QuorumEvent, Request, Timer, Write};
-pub use spec::Spec;
+pub use language::spec::Spec;
+pub use system::machine::{Config, Durable, Process};
+pub use system::message::{Message, QuorumEvent, Request, Timer, Write};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, KeyValueHooks, Lab, LabInfo, Registration};
 
@@ -79,27 +62,27 @@ pub static LAB: Registration = Registration::of::<Process>();
 impl Lab for Process {
     type Spec = Spec;
     type Event = QuorumEvent;
-    type Metrics = metrics::QuorumMetrics;
-    type Monitor = invariants::QuorumMonitor;
-    type Invariant = invariants::QuorumInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::QuorumMetrics;
+    type Monitor = check::invariants::QuorumMonitor;
+    type Invariant = check::invariants::QuorumInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
-    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
+    const INFO: &LabInfo = &language::build::INFO;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&language::key_value::Hooks);
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_rows,
-        disk: inspect::disk_summary,
-        message: display::message,
+        state: view::inspect::state_rows,
+        disk: view::inspect::disk_summary,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::marker,
     };
 }
 

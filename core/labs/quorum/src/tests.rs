@@ -13,16 +13,16 @@ mod hints;
 mod invariants;
 mod repair;
 
-use super::bugs::Bug;
-use super::invariants::{QuorumChecker, QuorumInvariant};
-use super::layout::{Layout, Member};
-use super::message::{
+use super::check::invariants::{QuorumChecker, QuorumInvariant};
+use super::system::bugs::Bug;
+use super::system::layout::{Layout, Member};
+use super::system::message::{
     BootState, CoordinatedWrite, QuorumEvent, ReplicationReason, Request, WriteInvocation,
 };
-use super::record::{Cell, Cells, Record};
-use super::router::{ClientConfig, QuorumRouterConfig};
+use super::system::record::{Cell, Cells, Record};
+use super::system::router::{ClientConfig, QuorumRouterConfig};
 use super::{Config, Process, Spec};
-use crate::replication::{Actor, ConsistencyLevel, Dot, NodeLocation, VersionVector};
+use crate::system::replication::{Actor, ConsistencyLevel, Dot, NodeLocation, VersionVector};
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -64,7 +64,7 @@ impl TestCluster {
         }
         for client in 0..2 {
             let router_config = QuorumRouterConfig {
-                levels: crate::replication::DefaultLevels::default(),
+                levels: crate::system::replication::DefaultLevels::default(),
                 layout: layout.clone(),
                 lww: spec.lww,
                 sloppy: spec.sloppy,

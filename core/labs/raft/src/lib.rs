@@ -1,8 +1,8 @@
 //! The Raft lab: a replicated key-value store, with clients that retry and follow leader redirects.
 //!
 //! The consensus algorithm is in [`shardlab_raft`]. This crate adds what makes it a database:
-//! [`kv`] is the state machine, [`replica`] turns client requests into log entries and reads, and
-//! [`router`] finds the leader for a client. The other modules connect these to scenarios, metrics
+//! [`system::kv`] is the state machine, [`system::replica`] turns client requests into log entries and reads, and
+//! [`system::router`] finds the leader for a client. The other modules connect these to scenarios, metrics
 //! and the page. A node's state machine sees only its own inputs, never another node's state, the
 //! simulator or the trace.
 //!
@@ -16,7 +16,7 @@
 //!   sequence number of a request within its session.
 //! - A `ClientRequest` is a message from a client to a replica, whereas a `Request` is what the
 //!   scenario gives directly to a node.
-//! - A *read mode* says who may serve a read, and after which check (see [`read_mode`]).
+//! - A *read mode* says who may serve a read, and after which check (see [`system::read_mode`]).
 //! - An *admin command* is a membership change or a leadership transfer, which only the leader can
 //!   execute.
 //! - A replica whose disk lost acknowledged data awaits *readmission*. Until the leader has added
@@ -28,36 +28,14 @@
 
 extern crate alloc;
 
-pub mod admin;
-pub mod bugs;
-pub mod build;
-pub mod closeup;
-pub mod display;
-pub mod entry_history;
-pub mod inspect;
-pub mod invariants;
-mod key_value;
-pub mod keywords;
-pub mod kv;
-mod log_series;
-pub mod machine;
-pub mod message;
-pub mod metrics;
-pub mod mutation;
-mod overwritten;
-mod read_cost;
-pub mod read_mode;
-mod recent_appends;
-pub mod replica;
-mod replication;
-pub mod router;
-pub mod spec;
-pub mod stale_read;
-pub mod view_model;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use machine::{Config, Process};
-pub use message::{ClientRequest, Message, ReplicaEvent, Request, Timer};
-pub use spec::Spec;
+pub use language::spec::Spec;
+pub use system::machine::{Config, Process};
+pub use system::message::{ClientRequest, Message, ReplicaEvent, Request, Timer};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, KeyValueHooks, Lab, LabInfo};
 
@@ -69,24 +47,24 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = ReplicaEvent;
-    type Metrics = metrics::RaftMetrics;
-    type Monitor = invariants::RaftMonitor;
-    type Invariant = invariants::RaftKvInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::RaftMetrics;
+    type Monitor = check::invariants::RaftMonitor;
+    type Invariant = check::invariants::RaftKvInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
-    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
+    const INFO: &LabInfo = &language::build::INFO;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&language::key_value::Hooks);
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_fields,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::state_fields,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::timeline_marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::timeline_marker,
     };
 }

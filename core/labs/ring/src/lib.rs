@@ -14,7 +14,7 @@
 //! A read asks one owner, which answers under a lease from the controller or after checking its
 //! epoch with the other owners. The controller is a single machine rather than a consensus group.
 //!
-//! The protocol is in [`controller`], [`storage`] and, for clients, [`router`]. Each of these state
+//! The protocol is in [`system::controller`], [`system::storage`] and, for clients, [`system::router`]. Each of these state
 //! machines sees only its own inputs, never another node's state, the simulator or the trace.
 //!
 //! # Terms
@@ -48,37 +48,17 @@
 
 extern crate alloc;
 
-mod availability;
-pub mod bugs;
-pub mod build;
-pub mod controller;
-pub mod display;
-mod incarnation;
-pub mod inspect;
-pub mod invariants;
-mod key_map;
-mod key_value;
-pub mod keywords;
-pub mod machine;
-pub mod map;
-pub mod message;
-pub mod metrics;
-mod read_attribution;
-mod readiness;
-mod replication;
-pub mod router;
-mod scan;
-pub mod spec;
-pub mod storage;
-mod version_clock;
-pub mod view_model;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use machine::{Config, Disk, Durable, Process};
-pub use map::{
+pub use language::spec::Spec;
+pub use system::machine::{Config, Disk, Durable, Process};
+pub use system::map::{
     ClusterMap, Member, MigrationPhase, OwnershipMap, RingMemberStatus, TableEdit, TopologyTask,
 };
-pub use message::{Batch, Message, Request, RingEvent, Timer, Write};
-pub use spec::Spec;
+pub use system::message::{Batch, Message, Request, RingEvent, Timer, Write};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, KeyValueHooks, Lab, LabInfo};
 
@@ -90,26 +70,26 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = RingEvent;
-    type Metrics = metrics::RingMetrics;
-    type Monitor = invariants::DiskFaultMonitor;
-    type Invariant = invariants::NoInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::RingMetrics;
+    type Monitor = check::invariants::DiskFaultMonitor;
+    type Invariant = check::invariants::NoInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
-    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
+    const INFO: &LabInfo = &language::build::INFO;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&language::key_value::Hooks);
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_rows,
-        disk: inspect::disk_summary,
-        message: display::message,
+        state: view::inspect::state_rows,
+        disk: view::inspect::disk_summary,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::marker,
     };
 }

@@ -2,7 +2,7 @@
 //! 6.5840's shardkv and TiKV.
 //!
 //! The controller, the groups and the migration protocol come from [`shardlab_sharding`]. This lab
-//! supplies the data ([`KvService`]) and the client protocol ([`server::KvHandler`]). Clients route
+//! supplies the data ([`KvService`]) and the client protocol ([`system::server::KvHandler`]). Clients route
 //! by a cached configuration and refresh it when rejected (`router`).
 //!
 //! A migration moves a shard from a *source* group to a *target* group in chunks (`chunk`), by one
@@ -39,46 +39,20 @@
 
 extern crate alloc;
 
-mod app;
-mod availability;
-mod breaker;
-pub mod bugs;
-pub mod build;
-pub mod chunk;
-pub mod closeup;
-pub mod data;
-pub mod display;
-pub mod heat;
-pub mod inspect;
-pub mod invariants;
-mod key_value;
-pub mod keywords;
-pub mod machine;
-pub mod message;
-pub mod metrics;
-pub mod monitor;
-pub mod outage;
-mod preload;
-pub mod progress;
-mod read_attribution;
-pub mod region;
-mod replication;
-pub mod router;
-pub mod server;
-pub mod spec;
-pub mod store;
-pub mod strategy;
-pub mod stream;
-pub mod usage;
-pub mod view_model;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use app::{ApplyResult, KvCommand, KvOutput, KvService, ReplicaState, ShardCommand, ShardsApp};
-pub use machine::{Config, Process};
-pub use message::{Message, Request, ShardEvent, Timer};
+pub use language::spec::Spec;
 pub use shardlab_sharding::{
     admin, configuration, controller, migration_control, routing_hint, topology,
 };
-pub use spec::Spec;
+pub use system::app::{
+    ApplyResult, KvCommand, KvOutput, KvService, ReplicaState, ShardCommand, ShardsApp,
+};
+pub use system::machine::{Config, Process};
+pub use system::message::{Message, Request, ShardEvent, Timer};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, KeyValueHooks, Lab, LabInfo};
 
@@ -90,24 +64,24 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = ShardEvent;
-    type Metrics = metrics::ShardMetrics;
-    type Monitor = invariants::ShardCheckers;
-    type Invariant = invariants::ShardInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::ShardMetrics;
+    type Monitor = check::invariants::ShardCheckers;
+    type Invariant = check::invariants::ShardInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
-    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&key_value::Hooks);
+    const INFO: &LabInfo = &language::build::INFO;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
+    const KEY_VALUE: Option<&dyn KeyValueHooks<Self>> = Some(&language::key_value::Hooks);
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_rows,
-        disk: inspect::disk_summary,
-        message: display::message,
+        state: view::inspect::state_rows,
+        disk: view::inspect::disk_summary,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::marker,
     };
 }

@@ -53,42 +53,16 @@
 
 extern crate alloc;
 
-mod admission;
-pub mod bugs;
-pub mod build;
-pub mod clients;
-pub mod command;
-pub mod config;
-pub mod cost;
-mod dispatch;
-pub mod display;
-pub mod dry_run;
-pub mod event;
-pub mod fill;
-pub mod gateway;
-pub mod geography;
-pub mod heat;
-mod hosting;
-pub mod inspect;
-pub mod invariants;
-pub mod keywords;
-pub mod machine;
-pub mod message;
-pub mod metrics;
-pub mod server;
-pub mod service;
-pub mod setup;
-pub mod spec;
-pub mod statement_view;
-pub mod view_model;
-pub mod waterfall;
-mod work;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use event::SqlEvent;
-pub use machine::Process;
-pub use message::{Message, Request, Timer};
+pub use language::spec::Spec;
 pub use shardlab_lab_sql_parts as parts;
-pub use spec::Spec;
+pub use system::event::SqlEvent;
+pub use system::machine::Process;
+pub use system::message::{Message, Request, Timer};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo};
 
@@ -100,25 +74,25 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = SqlEvent;
-    type Metrics = metrics::SqlMetrics;
-    type Monitor = invariants::Checkers;
-    type Invariant = invariants::SqlInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::SqlMetrics;
+    type Monitor = check::invariants::Checkers;
+    type Invariant = check::invariants::SqlInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
+    const INFO: &LabInfo = &language::build::INFO;
     /// Planted bugs, each with its scenario keyword and description.
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::describe_state,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::describe_state,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
         // The name under which a scenario's `when` can wait for an event.
-        trigger: display::trigger,
-        marker: display::timeline_marker,
+        trigger: view::display::trigger,
+        marker: view::display::timeline_marker,
     };
 }

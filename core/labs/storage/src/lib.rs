@@ -28,27 +28,14 @@
 
 extern crate alloc;
 
-pub mod amplification;
-pub mod bugs;
-pub mod build;
-pub mod closeup;
-pub mod display;
-pub mod inspect;
-pub mod invariants;
-pub mod keywords;
-pub mod machine;
-pub mod message;
-pub mod metrics;
-mod preload;
-pub mod reference_model;
-pub mod spec;
-mod tree_version;
-pub mod view_model;
-pub mod workload;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use machine::Process;
-pub use message::{EngineEvent, Message, Request, Timer};
-pub use spec::Spec;
+pub use language::spec::Spec;
+pub use system::machine::Process;
+pub use system::message::{EngineEvent, Message, Request, Timer};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo};
 
@@ -60,26 +47,26 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = EngineEvent;
-    type Metrics = metrics::EngineMetrics;
+    type Metrics = check::metrics::EngineMetrics;
     // This lab's invariants depend only on its metrics, so it needs no separate checker state.
-    type Monitor = invariants::NoMonitor;
-    type Invariant = invariants::StorageInvariant;
-    type Bug = bugs::Bug;
+    type Monitor = check::invariants::NoMonitor;
+    type Invariant = check::invariants::StorageInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
+    const INFO: &LabInfo = &language::build::INFO;
     /// Each planted bug with its keyword and description.
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::state_fields,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::state_fields,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
         // Map an event to the scenario `when` condition that it fires, and to its timeline marker.
-        trigger: display::trigger,
-        marker: display::marker,
+        trigger: view::display::trigger,
+        marker: view::display::marker,
     };
 }

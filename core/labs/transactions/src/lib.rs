@@ -41,48 +41,16 @@
 
 extern crate alloc;
 
-pub mod bugs;
-pub mod build;
-mod classify;
-pub mod clients;
-pub mod columns;
-pub mod contention;
-pub mod database;
-pub mod display;
-pub mod explain;
-pub mod hermitage;
-pub mod history;
-mod history_window;
-pub mod in_doubt;
-pub mod inspect;
-pub mod invariants;
-pub mod keywords;
-pub mod level;
-pub mod log;
-pub mod machine;
-pub mod message;
-pub mod metrics;
-pub mod online_checker;
-pub mod outcome;
-pub mod replica;
-mod row_catalog;
-mod serial_order;
-mod serve;
-mod session_clients;
-pub mod spec;
-pub mod step;
-mod undone_writes;
-pub mod verdict;
-pub mod view_model;
-mod window;
-pub mod workload;
-pub mod workload_metrics;
+pub mod check;
+pub mod language;
+pub mod system;
+pub mod view;
 
-pub use machine::Process;
-pub use message::{DatabaseEvent, Message, Request, Timer};
+pub use language::spec::Spec;
 pub use shardlab_check::isolation::{DependencyEdge, DependencyKind};
 pub use shardlab_isolation::IsolationLevel;
-pub use spec::Spec;
+pub use system::machine::Process;
+pub use system::message::{DatabaseEvent, Message, Request, Timer};
 
 use shardlab_runtime::lab::{BugDoc, Formatters, Lab, LabInfo};
 
@@ -94,25 +62,25 @@ pub static LAB: shardlab_runtime::lab::Registration =
 impl Lab for Process {
     type Spec = Spec;
     type Event = DatabaseEvent;
-    type Metrics = metrics::DatabaseMetrics;
-    type Monitor = invariants::NoMonitor;
-    type Invariant = invariants::DatabaseInvariant;
-    type Bug = bugs::Bug;
+    type Metrics = check::metrics::DatabaseMetrics;
+    type Monitor = check::invariants::NoMonitor;
+    type Invariant = check::invariants::DatabaseInvariant;
+    type Bug = system::bugs::Bug;
 
-    const INFO: &LabInfo = &build::INFO;
-    const BUGS: &[BugDoc<bugs::Bug>] = bugs::BUGS;
+    const INFO: &LabInfo = &language::build::INFO;
+    const BUGS: &[BugDoc<system::bugs::Bug>] = system::bugs::BUGS;
     // `trigger` maps an event to its keyword in a scenario's `when` statement, and `marker` to its
     // symbol on the timeline.
     const FORMAT: Formatters<Self> = Formatters {
-        state: inspect::describe_state,
-        disk: inspect::describe_disk,
-        message: display::message,
+        state: view::inspect::describe_state,
+        disk: view::inspect::describe_disk,
+        message: view::display::message,
         message_kind: Message::kind,
         message_class: Message::class,
-        timer: display::timer,
-        request: display::request,
-        event: display::event,
-        trigger: display::trigger,
-        marker: display::marker,
+        timer: view::display::timer,
+        request: view::display::request,
+        event: view::display::event,
+        trigger: view::display::trigger,
+        marker: view::display::marker,
     };
 }

@@ -1,7 +1,7 @@
 //! Parsing of the vertical partitioning statements: `table`, `groups`, `query` and `scan`.
 
 use shardlab::LABS;
-use shardlab::labs::placement::tables::Tables;
+use shardlab::labs::placement::system::tables::Tables;
 use shardlab::scenario::{ParsedScenario, parse};
 
 #[test]

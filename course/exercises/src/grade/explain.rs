@@ -5,9 +5,9 @@
 
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
-use shardlab_lab_program::config::ProgramRole;
-use shardlab_lab_program::keywords::ISOLATED_HISTORY;
-use shardlab_lab_program::view_model;
+use shardlab_lab_program::language::keywords::ISOLATED_HISTORY;
+use shardlab_lab_program::system::config::ProgramRole;
+use shardlab_lab_program::view::view_model;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::keywords::find_metric;
 use shardlab_runtime::scenario::{Assertion, Comparison, Expected};

@@ -6,9 +6,12 @@
 
 use serde::{Deserialize, Serialize};
 use shardlab_base::Time;
-use shardlab_lab_program::config::ProgramRole;
-use shardlab_lab_program::keywords::{CORRECT_REPLIES, NO_PROGRAM_ERRORS, TESTS_FINISHED};
-use shardlab_lab_program::{Position, view_model};
+use shardlab_lab_program::Position;
+use shardlab_lab_program::language::keywords::{
+    CORRECT_REPLIES, NO_PROGRAM_ERRORS, TESTS_FINISHED,
+};
+use shardlab_lab_program::system::config::ProgramRole;
+use shardlab_lab_program::view::view_model;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::Assertion;
 use shardlab_runtime::session::{Outcome, Session, Verdict, VerdictBasis};

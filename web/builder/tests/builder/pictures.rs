@@ -6,7 +6,7 @@
 //! pictures of the SQL and placement playgrounds make no such claim.
 
 use shardlab::LABS;
-use shardlab::labs::quorum::quorum_sets::{ReadResult, StaleCause, quorum_sets};
+use shardlab::labs::quorum::view::quorum_sets::{ReadResult, StaleCause, quorum_sets};
 use shardlab::labs::{commit, ids, raft, ring, shards, storage, transactions};
 use shardlab_base::Time;
 use shardlab_builder::faults::{Fault, Tool};
@@ -41,20 +41,21 @@ fn check_picture(mut session: Session) {
         let shown = sets.recent_reads.iter().filter(|read| **read == ReadResult::Stale).count();
         assert!((latest..=total).contains(&(shown as u64)), "{shown} stale reads in:\n{text}");
         assert!(latest == 0 || sets.is_stale(), "no stale read is drawn in:\n{text}");
-    } else if let Some(store) = shards::closeup::store_closeup(session, 0) {
+    } else if let Some(store) = shards::view::closeup::store_closeup(session, 0) {
         assert_eq!(store.stale_reads > 0, violates(session, "fresh"), "{text}");
         assert_eq!(store.peak_lost_keys > 0, has_lost_write(), "{text}");
-    } else if let Some(bank) = commit::closeup::details(session, 0, /* transfer */ None) {
+    } else if let Some(bank) = commit::view::closeup::details(session, 0, /* transfer */ None) {
         assert!(!bank.is_audit_stale || violates(session, "fresh-audits"), "{text}");
-    } else if let Some(database) = transactions::view_model::database(session, 0) {
+    } else if let Some(database) = transactions::view::view_model::database(session, 0) {
         assert_eq!(!database.lost_rows.is_empty(), violates(session, "recovered"), "{text}");
         assert!(database.is_serializable || violates(session, "serializable"), "{text}");
-    } else if let Some(engine) = storage::view_model::engine(session, 0) {
+    } else if let Some(engine) = storage::view::view_model::engine(session, 0) {
         assert_eq!(engine.lost_writes > 0, violates(session, "crash-safe"), "{text}");
-    } else if let Some(generators) = ids::view_model::generators(session, 0) {
+    } else if let Some(generators) = ids::view::view_model::generators(session, 0) {
         assert_eq!(generators.collisions > 0, violates(session, "unique"), "{text}");
-    } else if !raft::view_model::replicas(session).is_empty() {
-        let group = raft::closeup::group(session, 0, &(1..=1), raft::closeup::Topic::Log);
+    } else if !raft::view::view_model::replicas(session).is_empty() {
+        let group =
+            raft::view::closeup::group(session, 0, &(1..=1), raft::view::closeup::Topic::Log);
         assert_eq!(group.has_lost_write, has_lost_write(), "{text}");
         let shows_stale_read = group.requests.values().any(|request| request.is_stale);
         assert!(!shows_stale_read || violates(session, "fresh"), "{text}");

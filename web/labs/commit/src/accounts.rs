@@ -2,7 +2,7 @@
 //! of the transfer shown, and the recent transfers from which to choose another.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::timeline::{ParticipantLane, TransferView};
+use shardlab_lab_commit::view::timeline::{ParticipantLane, TransferView};
 use shardlab_layout::wording::readable;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::transient_list::positional_list;

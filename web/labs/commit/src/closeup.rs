@@ -20,11 +20,11 @@ mod saga;
 mod viewpoint;
 
 use leptos::prelude::*;
-use shardlab_lab_commit::closeup::evidence::{AuditView, latest_audit};
-use shardlab_lab_commit::closeup::{BankDetails, details};
-use shardlab_lab_commit::inspect::BankView;
-use shardlab_lab_commit::sequence::{RowKind, SequenceView, Subject, sequence};
-use shardlab_lab_commit::timeline::{TransferStatus, TransferView};
+use shardlab_lab_commit::view::closeup::evidence::{AuditView, latest_audit};
+use shardlab_lab_commit::view::closeup::{BankDetails, details};
+use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::sequence::{RowKind, SequenceView, Subject, sequence};
+use shardlab_lab_commit::view::timeline::{TransferStatus, TransferView};
 use shardlab_layout::picture::model::Node;
 use shardlab_layout::wording::readable;
 use shardlab_ui::closeup::marks::highlights_part;

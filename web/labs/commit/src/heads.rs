@@ -1,8 +1,8 @@
 //! The machine cards and the client pill at the top of the lifelines. They show the state at the
 //! playhead, and select their node. A Raft group has one lifeline, which its leader heads.
 
-use shardlab_lab_commit::inspect::{BankNodeView, BankView};
-use shardlab_lab_commit::sequence::{Lifeline, SequenceView};
+use shardlab_lab_commit::view::inspect::{BankNodeView, BankView};
+use shardlab_lab_commit::view::sequence::{Lifeline, SequenceView};
 use shardlab_layout::picture::model::{Node, Note, Tone};
 use shardlab_layout::picture::scene::NodeBox;
 use shardlab_layout::picture::shape::inset;

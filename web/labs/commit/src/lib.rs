@@ -21,9 +21,10 @@ mod transfer;
 mod wording;
 
 use leptos::prelude::*;
-use shardlab_lab_commit::inspect::BankView;
-use shardlab_lab_commit::timeline::TransferView;
-use shardlab_lab_commit::{Process, view_model};
+use shardlab_lab_commit::Process;
+use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::timeline::TransferView;
+use shardlab_lab_commit::view::view_model;
 use shardlab_ui::lab::{Console, ConsoleOpen, LabUi};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;

@@ -4,7 +4,7 @@
 //! `ClusterPicture` component draws. The crate root defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::inspect::{AccountView, BankNodeView, BankShardView, BankView};
+use shardlab_lab_commit::view::inspect::{AccountView, BankNodeView, BankShardView, BankView};
 use shardlab_layout::picture::model::{ClusterModel, Group, Note, Service, Shard, Tone};
 use shardlab_layout::unit;
 use shardlab_ui::picture::{ClusterPicture, Picture, delivered_flows};

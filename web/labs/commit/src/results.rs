@@ -4,8 +4,8 @@
 //! is how far the sum of the balances that a reader sees is from the correct total.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::cost::{CountRange, SPANNER_LATENCIES, TransferCost};
-use shardlab_lab_commit::view_model::{self, Imbalance};
+use shardlab_lab_commit::view::cost::{CountRange, SPANNER_LATENCIES, TransferCost};
+use shardlab_lab_commit::view::view_model::{self, Imbalance};
 use shardlab_layout::chart::{AxisSpec, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;

@@ -19,7 +19,7 @@ mod span;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use shardlab_lab_commit::sequence::{
+use shardlab_lab_commit::view::sequence::{
     Delivery, LockChange, RowKind, SequenceRow, SequenceView, Subject,
 };
 use shardlab_layout::figure::{Figure, centered, text_width};

@@ -2,7 +2,7 @@
 //! out of doubt. Forcing an outcome, a *heuristic decision*, frees the locks but may break atomicity.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::inspect::BankView;
+use shardlab_lab_commit::view::inspect::BankView;
 use shardlab_layout::wording::readable;
 use shardlab_ui::player::SelectedItem;
 use shardlab_ui::views::display::short_name;

@@ -5,9 +5,9 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_commit::inspect::BankView;
-use shardlab_lab_commit::sequence::sequence;
-use shardlab_lab_commit::timeline::{TransferStatus, TransferView};
+use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::sequence::sequence;
+use shardlab_lab_commit::view::timeline::{TransferStatus, TransferView};
 use shardlab_layout::wording::readable;
 use shardlab_ui::picture::{node_boxes, watch_nodes};
 use shardlab_ui::player::session::Session;

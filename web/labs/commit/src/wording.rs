@@ -1,7 +1,7 @@
 //! The names of a bank and of a transfer on screen.
 
-use shardlab_lab_commit::inspect::BankView;
-use shardlab_lab_commit::sequence::{SequenceView, Subject};
+use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::sequence::{SequenceView, Subject};
 use shardlab_ui::closeup::CloseupOptions;
 
 /// The bank's protocol, with its own name and its source of timestamps if it has them.

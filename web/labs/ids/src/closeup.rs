@@ -13,7 +13,7 @@ mod pages;
 mod timeline;
 
 use leptos::prelude::*;
-use shardlab_lab_ids::view_model::{IdOrder, IdView};
+use shardlab_lab_ids::view::view_model::{IdOrder, IdView};
 use shardlab_layout::picture::model::hue_color;
 use shardlab_ui::closeup::marks::{highlights_node, highlights_part};
 use shardlab_ui::closeup::publish_name_colors;

@@ -9,7 +9,7 @@ use web_sys::Event;
 
 use shardlab_ids::timestamp::format_timestamp;
 use shardlab_ids::{DecodedField, DecodedId, decode as decode_id};
-use shardlab_lab_ids::view_model;
+use shardlab_lab_ids::view::view_model;
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
 

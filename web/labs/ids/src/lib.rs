@@ -13,7 +13,7 @@ use leptos::html;
 use leptos::prelude::*;
 use shardlab_ids::IdScheme;
 use shardlab_lab_ids as ids;
-use shardlab_lab_ids::view_model::{self, GeneratorsView};
+use shardlab_lab_ids::view::view_model::{self, GeneratorsView};
 use shardlab_layout::picture::model::Node;
 use shardlab_layout::point::{Size, format_px};
 use shardlab_ui::lab::{LabUi, Panel};

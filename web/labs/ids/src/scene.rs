@@ -9,7 +9,7 @@
 //! The bars at the bottom show the cost: an ID out of order splits a page of the index in half.
 //! Lengths are in pixels, and unnamed offsets are purely visual.
 
-use shardlab_lab_ids::view_model::{IdOrder, IdView, LeafView};
+use shardlab_lab_ids::view::view_model::{IdOrder, IdView, LeafView};
 use shardlab_layout::picture::machine_card;
 use shardlab_layout::picture::model::{Node, Note};
 use shardlab_layout::picture::scene::NodeBox;

@@ -5,7 +5,7 @@
 //! example, a Snowflake ID becomes time 9.200, machine 1 and sequence 0.
 
 use shardlab_ids::{FieldRole, IdScheme, layout};
-use shardlab_lab_ids::view_model::{GeneratorsView, IdOrder, START_UNIX_MILLIS, StallReason};
+use shardlab_lab_ids::view::view_model::{GeneratorsView, IdOrder, START_UNIX_MILLIS, StallReason};
 use shardlab_layout::picture::model::{Note, Tone};
 use shardlab_layout::picture::shape::first_fitting;
 use shardlab_layout::unit;

@@ -4,7 +4,7 @@
 //! that nearly all keys move when the divisor changes. `shardlab_layout::buckets` does the drawing.
 
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_lab_placement::view::view_model::AnalysisView;
 use shardlab_layout::buckets::{self, Bucket, SAMPLED_KEYS};
 use shardlab_layout::point::Point;
 use shardlab_ui::views::figure;

@@ -5,7 +5,7 @@
 //! outline, and those outlines add up to the bar of n5. Unnamed offsets are purely visual.
 
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::{AnalysisView, NodeLoadView};
+use shardlab_lab_placement::view::view_model::{AnalysisView, NodeLoadView};
 use shardlab_layout::picture::machine_card;
 use shardlab_layout::picture::model::{Node, Note};
 use shardlab_layout::picture::scene::NodeBox;

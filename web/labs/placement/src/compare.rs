@@ -7,7 +7,7 @@
 use leptos::prelude::*;
 
 use shardlab_lab_placement::Process;
-use shardlab_lab_placement::views::{COLUMNS, place_arguments_per_strategy};
+use shardlab_lab_placement::view::views::{COLUMNS, place_arguments_per_strategy};
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Edit, Session, csv};

@@ -10,7 +10,7 @@
 //! This module only computes positions, and `diagram` draws. The crate root defines the other
 //! terms.
 
-use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_lab_placement::view::view_model::AnalysisView;
 use shardlab_layout::buckets::CAPTION_HEIGHT;
 use shardlab_layout::placement_analysis::{self as placement_layout, MAX_CELLS, RingZoom};
 use shardlab_layout::point::{Circle, Point, Rect, ring_angle};

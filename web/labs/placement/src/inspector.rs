@@ -9,7 +9,7 @@ use web_sys::Event;
 
 use super::placements;
 use super::qualified_node_name;
-use shardlab_lab_placement::view_model::NodeLoadView;
+use shardlab_lab_placement::view::view_model::NodeLoadView;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::action::{Actions, ScenarioAction, action};

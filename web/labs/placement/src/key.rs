@@ -9,7 +9,7 @@ use web_sys::PointerEvent;
 
 use super::geometry::{DiagramKind, Geometry};
 use super::{StageState, svg_label};
-use shardlab_lab_placement::view_model::{self, AnalysisView};
+use shardlab_lab_placement::view::view_model::{self, AnalysisView};
 use shardlab_layout::placement_analysis as placement_layout;
 use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_ui::cluster::pointer_position;

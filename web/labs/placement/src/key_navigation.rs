@@ -11,7 +11,7 @@ use web_sys::{FocusEvent, KeyboardEvent};
 use super::geometry::{DiagramKind, Geometry};
 use super::key::{HASH_SPACE_SIZE, locate};
 use super::{PlacementLayout, derive_from_layout, display_name};
-use shardlab_lab_placement::view_model::{self, AnalysisView, SampledKey};
+use shardlab_lab_placement::view::view_model::{self, AnalysisView, SampledKey};
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;

@@ -5,7 +5,7 @@
 //! Lengths are in pixels. The crate root defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_lab_placement::view::view_model::AnalysisView;
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 use shardlab_ui::cluster::strategy_heading;

@@ -42,7 +42,7 @@ use std::time::Duration;
 use geometry::{Geometry, Prominence};
 use labels::{compact_labels, headline, metric_labels, title};
 use shardlab_lab_placement as placement;
-use shardlab_lab_placement::view_model::{self, AnalysisView};
+use shardlab_lab_placement::view::view_model::{self, AnalysisView};
 use shardlab_layout::load_distribution;
 use shardlab_layout::placement_analysis::RingZoom;
 use shardlab_layout::point::{Point, Rect, format_px};

@@ -4,7 +4,7 @@
 
 use leptos::prelude::*;
 
-use shardlab_lab_placement::view_model;
+use shardlab_lab_placement::view::view_model;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::matrix::{self, TitledMatrix, TransferCount, matrices};
 

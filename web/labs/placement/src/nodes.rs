@@ -6,7 +6,7 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_lab_placement::view::view_model::AnalysisView;
 use shardlab_layout::unit;
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::SelectedItem;

@@ -6,7 +6,7 @@
 
 use leptos::prelude::*;
 
-use shardlab_lab_placement::tables::view_model::{
+use shardlab_lab_placement::system::tables::view_model::{
     ColumnGroupView, ColumnLayoutView, QueryCostView, column_layouts,
 };
 use shardlab_layout::unit;

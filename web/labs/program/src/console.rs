@@ -2,7 +2,7 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_program::view_model::{self, ConsoleLine, ConsoleLineKind};
+use shardlab_lab_program::view::view_model::{self, ConsoleLine, ConsoleLineKind};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::event::LoadingEvents;

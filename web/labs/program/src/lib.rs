@@ -20,7 +20,8 @@ mod panel;
 mod stage;
 
 use leptos::prelude::*;
-use shardlab_lab_program::{Process, view_model};
+use shardlab_lab_program::Process;
+use shardlab_lab_program::view::view_model;
 use shardlab_ui::download::Download;
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
@@ -29,7 +30,7 @@ use shardlab_ui::player::session::Session;
 pub use code_editor::{CodeEditor, CodeError, CodeErrors};
 pub use console::Console;
 pub use shardlab_lab_program::Position;
-pub use shardlab_lab_program::view_model::has_history;
+pub use shardlab_lab_program::view::view_model::has_history;
 pub use shardlab_web_quickjs as quickjs;
 
 /// The cluster that is offered when a scenario has none.

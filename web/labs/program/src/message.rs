@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use leptos::prelude::*;
 use shardlab_lab_program::Position;
-use shardlab_lab_program::view_model::{
+use shardlab_lab_program::view::view_model::{
     self, CodeReference, Delivery, DeliveryReplay, Fate, FieldChange, MessageView,
 };
 use shardlab_layout::unit;

@@ -11,11 +11,11 @@ mod tree;
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_quorum::closeup::{
+use shardlab_lab_quorum::view::closeup::{
     self as model, ClearedBy, ClusterCloseup, KeyCopies, MAX_KEYS, NodeDetails, PeerBelief,
     StoredCopy, Tally, TallyState, VersionedValue,
 };
-use shardlab_lab_quorum::quorum_sets::ValueView;
+use shardlab_lab_quorum::view::quorum_sets::ValueView;
 use shardlab_layout::picture::model::hue_color;
 use shardlab_layout::precision::Precision;
 use shardlab_layout::unit;

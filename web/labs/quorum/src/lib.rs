@@ -26,7 +26,7 @@ use leptos::prelude::*;
 use web_sys::Event;
 
 use shardlab_lab_quorum as quorum;
-use shardlab_lab_quorum::view_model::{self, KeyReplicaView};
+use shardlab_lab_quorum::view::view_model::{self, KeyReplicaView};
 use shardlab_layout::wording::readable;
 use shardlab_ui::cluster;
 use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers};

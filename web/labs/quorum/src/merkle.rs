@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use leptos::either::EitherOf3;
 use leptos::prelude::*;
 
-use shardlab_lab_quorum::view_model::{self, MERKLE_LEAVES, MerkleDiffView};
+use shardlab_lab_quorum::view::view_model::{self, MERKLE_LEAVES, MerkleDiffView};
 use shardlab_ui::player::Player;
 
 const MAX_PAIRS: usize = 12;

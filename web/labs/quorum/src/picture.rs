@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_quorum::quorum_sets::quorum_sets;
+use shardlab_lab_quorum::view::quorum_sets::quorum_sets;
 use shardlab_layout::picture::model::{ClusterModel, Note, Tone};
 use shardlab_ui::lab::StageContext;
 use shardlab_ui::picture::{Picture, changing_elements, draw_thumbnail};

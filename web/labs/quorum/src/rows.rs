@@ -3,7 +3,7 @@
 //! A row has a cell on each machine that took part. The cells of the request's set are filled, so an
 //! overlap of the two sets is a column with two filled cells.
 
-use shardlab_lab_quorum::quorum_sets::{Participant, QuorumSet, ValueView};
+use shardlab_lab_quorum::view::quorum_sets::{Participant, QuorumSet, ValueView};
 use shardlab_layout::picture::shape::{Shape, first_fitting, shortened};
 use shardlab_layout::point::Rect;
 use shardlab_ui::player::session::Time;

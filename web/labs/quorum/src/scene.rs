@@ -15,7 +15,7 @@
 
 use std::collections::BTreeMap;
 
-use shardlab_lab_quorum::quorum_sets::{Participant, QuorumSet, ValueView};
+use shardlab_lab_quorum::view::quorum_sets::{Participant, QuorumSet, ValueView};
 use shardlab_layout::figure::centered;
 use shardlab_layout::picture::columns::{
     MIN_PITCH, PILL_HEIGHT, arrowhead, client_row, columns, fan, plain_caption, wrap,

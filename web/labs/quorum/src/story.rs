@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use shardlab_lab_quorum::quorum_sets::{
+use shardlab_lab_quorum::view::quorum_sets::{
     Participant, QuorumSet, QuorumSetsView, ReadResult, StaleCause, ValueView,
 };
 use shardlab_layout::picture::model::{Note, Tone};

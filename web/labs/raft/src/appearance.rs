@@ -4,7 +4,7 @@
 //! a follower's election timeout, or of a leader's lease. Each heartbeat refills the bar, so it runs
 //! out only when the leader falls silent.
 
-use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView, TimeSpan};
+use shardlab_lab_raft::view::view_model::{MembershipStatus, RaftRole, ReplicaView, TimeSpan};
 use shardlab_layout::picture::machine_card;
 use shardlab_layout::picture::model::{Node, Note, Tone};
 use shardlab_layout::picture::scene::NodeBox;
@@ -287,7 +287,7 @@ pub(crate) fn vote_tally(candidate: &ReplicaView) -> String {
 mod tests {
     use super::*;
     use crate::tests::LABS;
-    use shardlab_lab_raft::view_model::{self, VoteView};
+    use shardlab_lab_raft::view::view_model::{self, VoteView};
     use shardlab_ui::player::session::{Session, Time};
     use wasm_bindgen_test::wasm_bindgen_test;
 

@@ -4,7 +4,7 @@
 //! therefore shows what its own replica knows. It also shows whether the entry differs from the
 //! leader's at the same index, in which case the leader overwrites it on their next contact.
 
-use shardlab_lab_raft::view_model::{LogEntryView, ReplicaView};
+use shardlab_lab_raft::view::view_model::{LogEntryView, ReplicaView};
 
 use crate::term_class;
 
@@ -121,7 +121,7 @@ pub(crate) fn differs_from_leader(entry: &LogEntryView, leader: &ReplicaView) ->
 mod tests {
     use super::*;
     use crate::tests::LABS;
-    use shardlab_lab_raft::view_model;
+    use shardlab_lab_raft::view::view_model;
     use shardlab_ui::player::session::Session;
     use wasm_bindgen_test::wasm_bindgen_test;
 

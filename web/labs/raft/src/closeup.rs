@@ -16,10 +16,10 @@ use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
 use leptos::prelude::*;
-use shardlab_lab_raft::closeup::{
+use shardlab_lab_raft::view::closeup::{
     self as model, GroupCloseup, LabelledEntry, ReplicaDetails, Topic,
 };
-use shardlab_lab_raft::view_model::{self, ReplicaView};
+use shardlab_lab_raft::view::view_model::{self, ReplicaView};
 use shardlab_layout::picture::model::hue_color;
 use shardlab_ui::player::session::NodeId;
 use shardlab_ui::player::{Player, Target};

@@ -6,7 +6,7 @@
 use leptos::prelude::*;
 
 use super::replicas;
-use shardlab_lab_raft::view_model::{self, ReplicaView};
+use shardlab_lab_raft::view::view_model::{self, ReplicaView};
 use shardlab_ui::player::Player;
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::views::row::{Field, Rows};

@@ -8,7 +8,7 @@ use leptos::prelude::*;
 use super::appearance::ReplicaState;
 use super::entry::EntryPanel;
 use super::replicas;
-use shardlab_lab_raft::view_model::{MembershipStatus, ReplicaView};
+use shardlab_lab_raft::view::view_model::{MembershipStatus, ReplicaView};
 use shardlab_ui::lab::{NodeDetails, StatusBadge};
 use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 use shardlab_ui::player::{Player, SelectedItem};

@@ -28,7 +28,7 @@ pub mod terms;
 use leptos::prelude::*;
 
 use shardlab_lab_raft as raft;
-use shardlab_lab_raft::view_model::{self, ReplicaView};
+use shardlab_lab_raft::view::view_model::{self, ReplicaView};
 use shardlab_layout::picture::model::hue_class;
 use shardlab_ui::lab::{LabUi, Panel, PlottedMetric, StageContext, StageLayers, TimelineLane};
 use shardlab_ui::player::Player;

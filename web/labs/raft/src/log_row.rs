@@ -6,7 +6,7 @@
 //! [30] [31] [32]  [33]    ┃ [34]
 //! ```
 
-use shardlab_lab_raft::view_model::{EntryKind, LogEntryView, ReplicaView};
+use shardlab_lab_raft::view::view_model::{EntryKind, LogEntryView, ReplicaView};
 use shardlab_layout::picture::shape::{Shape, first_fitting, inset, shortened};
 use shardlab_layout::point::{Point, Rect};
 use shardlab_ui::views::display::short_name;

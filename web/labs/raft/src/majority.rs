@@ -7,7 +7,7 @@
 //! Every new entry is briefly on one node. An entry therefore counts as *stranded* only if crashes,
 //! partitions or links that lose every message keep its holder from reaching a majority.
 
-use shardlab_lab_raft::view_model::{LogEntryView, ReplicaView, are_disconnected};
+use shardlab_lab_raft::view::view_model::{LogEntryView, ReplicaView, are_disconnected};
 use shardlab_ui::player::session::{NodeId, PowerState, Role, Session, Snapshot};
 use shardlab_ui::views::display::short_name;
 
@@ -242,7 +242,7 @@ impl Group<'_> {
 mod tests {
     use super::*;
     use crate::tests::LABS;
-    use shardlab_lab_raft::view_model;
+    use shardlab_lab_raft::view::view_model;
     use shardlab_ui::player::session::Time;
     use wasm_bindgen_test::wasm_bindgen_test;
 

@@ -6,7 +6,7 @@
 //! element, and with it the keyboard focus, as it scrolls.
 
 use leptos::prelude::*;
-use shardlab_lab_raft::view_model;
+use shardlab_lab_raft::view::view_model;
 use shardlab_layout::picture::shape::Shape;
 use shardlab_layout::point::{Point, Rect, Size, format_px};
 use shardlab_ui::lab::StageContext;

@@ -4,8 +4,8 @@
 
 use leptos::prelude::*;
 
-use shardlab_lab_raft::read_mode::ReadMode;
-use shardlab_lab_raft::view_model::{self, DefaultReadMode};
+use shardlab_lab_raft::system::read_mode::ReadMode;
+use shardlab_lab_raft::view::view_model::{self, DefaultReadMode};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::MetricView;
 use shardlab_ui::views::chart::Tables;

@@ -7,7 +7,8 @@
 use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
 
-use shardlab_lab_raft::{self as raft, view_model};
+use shardlab_lab_raft as raft;
+use shardlab_lab_raft::view::view_model;
 use shardlab_ui::player::session::{EventView, NodeId, Session, quote_if_needed};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::event::EventList;
@@ -163,7 +164,7 @@ fn clients(session: &Session) -> Vec<String> {
 
 /// The drop-down's options, starting with the empty one for the cluster's default.
 fn read_modes() -> Vec<String> {
-    let keywords = raft::keywords::READ_MODES.iter().map(|doc| match doc.keyword {
+    let keywords = raft::language::keywords::READ_MODES.iter().map(|doc| match doc.keyword {
         // A bounded-staleness read needs a bound.
         "within" => "within 500ms".to_owned(),
         keyword => keyword.to_owned(),

@@ -17,7 +17,7 @@
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use shardlab_lab_raft::view_model::{ClientView, ReplicaView};
+use shardlab_lab_raft::view::view_model::{ClientView, ReplicaView};
 use shardlab_layout::picture::client_pill;
 use shardlab_layout::picture::columns::PILL_HEIGHT;
 use shardlab_layout::picture::model::{Node, Note, Tone};
@@ -352,7 +352,7 @@ impl Builder<'_> {
 mod tests {
     use super::*;
     use crate::tests::LABS;
-    use shardlab_lab_raft::view_model::{self, RaftRole};
+    use shardlab_lab_raft::view::view_model::{self, RaftRole};
     use shardlab_ui::picture::cluster_nodes;
     use shardlab_ui::player::session::Session;
     use wasm_bindgen_test::wasm_bindgen_test;

@@ -15,7 +15,8 @@ mod scene;
 mod tests;
 
 use leptos::prelude::*;
-use shardlab_lab_ring::{self as ring, view_model};
+use shardlab_lab_ring as ring;
+use shardlab_lab_ring::view::view_model;
 use shardlab_layout::picture::model::ClusterModel;
 use shardlab_ui::cluster::TIME_SERIES_METRICS;
 use shardlab_ui::key_map;

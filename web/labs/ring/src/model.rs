@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use shardlab_lab_ring::view_model::{MigrationView, latest_migration, split_points};
+use shardlab_lab_ring::view::view_model::{MigrationView, latest_migration, split_points};
 use shardlab_layout::picture::model::{Note, Tone};
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use shardlab_lab_ring::view_model::key_map;
+use shardlab_lab_ring::view::view_model::key_map;
 use shardlab_layout::key_map::{Mark, Subject, lay_out};
 use shardlab_layout::picture::shape::Shape;
 use shardlab_layout::point::{Rect, Size};

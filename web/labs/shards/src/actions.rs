@@ -4,7 +4,7 @@
 //! statement to the scenario. The crate root defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::inspect::ShardedStoreView;
+use shardlab_lab_shards::view::inspect::ShardedStoreView;
 use shardlab_layout::wording::readable;
 use shardlab_ui::picture::{MoveShard, Picture};
 use shardlab_ui::player::Player;

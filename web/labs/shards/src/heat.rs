@@ -2,13 +2,13 @@
 //!
 //! Each store has two. The results panel shows a chart with a time axis (`Charts`), and the side
 //! panel a grid whose cells can be selected and zoomed (`HeatPanel`). Both draw the view model of
-//! `shardlab_lab_shards::heat`, which defines the terms.
+//! `shardlab_lab_shards::view::heat`, which defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::heat::{
+use shardlab_lab_shards::view::heat::{
     GridSize, HeatArea, HeatCell, HeatGrid, HeatMap, MigrationMark, RegionBoundary,
 };
-use shardlab_lab_shards::view_model;
+use shardlab_lab_shards::view::view_model;
 use shardlab_layout::chart::Shading;
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;

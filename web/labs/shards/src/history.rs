@@ -5,8 +5,8 @@
 //! root defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::inspect::{ConfigurationView, MigrationView};
-use shardlab_lab_shards::view_model;
+use shardlab_lab_shards::view::inspect::{ConfigurationView, MigrationView};
+use shardlab_lab_shards::view::view_model;
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_ui::player::Player;

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeSet;
 
-use shardlab_lab_shards::inspect::{
+use shardlab_lab_shards::system::strategy::MigrationStrategy;
+use shardlab_lab_shards::view::inspect::{
     MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardedStoreView,
 };
-use shardlab_lab_shards::strategy::MigrationStrategy;
-use shardlab_lab_shards::usage::KeyRangeView;
+use shardlab_lab_shards::view::usage::KeyRangeView;
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 
@@ -305,7 +305,8 @@ pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_lab_shards::{LAB, view_model};
+    use shardlab_lab_shards::LAB;
+    use shardlab_lab_shards::view::view_model;
     use shardlab_runtime::lab::Registry;
     use shardlab_ui::player::session::Session;
     use wasm_bindgen_test::wasm_bindgen_test;
@@ -349,7 +350,8 @@ mod tests {
         let mut session = Session::open(LABS, text);
         while !session.compute(/* max_events */ 10_000) {}
         session.seek(session.end());
-        let usage = shardlab_lab_shards::usage::usage_view(&session, 0).expect("the store exists");
+        let usage =
+            shardlab_lab_shards::view::usage::usage_view(&session, 0).expect("the store exists");
         let lags = &usage.entries_behind["g1"];
         assert!(lags["n1"] == 0 && lags["n2"] == 0 && lags["n3"] > 50, "{lags:?}");
     }
@@ -372,7 +374,8 @@ mod tests {
         let tiles: usize = store.groups.iter().map(|group| group.tiles.len()).sum();
         // The seven machines are the four declared ones and three controllers.
         assert_eq!((store.groups.len(), tiles, store.machines.len()), (3, 6, 7));
-        let usage = shardlab_lab_shards::usage::usage_view(&session, 0).expect("the store exists");
+        let usage =
+            shardlab_lab_shards::view::usage::usage_view(&session, 0).expect("the store exists");
         let model = crate::picture::model(&store, &usage, session.end());
         let marks: Vec<_> = model.shards.iter().filter_map(|shard| shard.status.as_ref()).collect();
         assert_eq!(marks.len(), 2);

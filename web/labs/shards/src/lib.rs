@@ -25,8 +25,9 @@ mod picture;
 pub mod selection;
 
 use leptos::prelude::*;
-use shardlab_lab_shards::usage::usage_view;
-use shardlab_lab_shards::{Process, view_model};
+use shardlab_lab_shards::Process;
+use shardlab_lab_shards::view::usage::usage_view;
+use shardlab_lab_shards::view::view_model;
 use shardlab_layout::comparison_spec::{ComparisonSpec, MetricColumn, REQUEST_COMPARISON};
 use shardlab_layout::picture::model::ClusterModel;
 use shardlab_layout::wording::readable;

@@ -5,8 +5,8 @@
 //! threshold are raw integers; its `to_number` adds the unit for display.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::monitor::{GAUGES, GaugeSample, MIGRATION_RATE_INDEX};
-use shardlab_lab_shards::view_model;
+use shardlab_lab_shards::check::monitor::{GAUGES, GaugeSample, MIGRATION_RATE_INDEX};
+use shardlab_lab_shards::view::view_model;
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_runtime::lab::Alert;

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use shardlab_lab_shards::inspect::{
+use shardlab_lab_shards::view::inspect::{
     MigrationPhase, MigrationStatus, MigrationView, ShardGroupView, ShardRole, ShardTile,
     ShardedStoreView,
 };
-use shardlab_lab_shards::usage::UsageView;
+use shardlab_lab_shards::view::usage::UsageView;
 use shardlab_layout::picture::model::{
     ClusterModel, Group, IncomingCopy, Note, RECENT, Service, Shard, Tone,
 };

@@ -5,8 +5,8 @@
 //! a range of time and of shards or keys, because the map's cells change as the run goes on.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::heat::{CellPosition, CellRange, HeatArea, HeatMap, RowRange};
-use shardlab_lab_shards::view_model;
+use shardlab_lab_shards::view::heat::{CellPosition, CellRange, HeatArea, HeatMap, RowRange};
+use shardlab_lab_shards::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::event::EventList;

@@ -5,8 +5,9 @@
 //! the run is about to end, it is extended first.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::SqlClusterView;
-use shardlab_lab_sql::{command, view_model};
+use shardlab_lab_sql::language::command;
+use shardlab_lab_sql::view::inspect::SqlClusterView;
+use shardlab_lab_sql::view::view_model;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;

@@ -8,7 +8,7 @@
 use leptos::either::Either;
 use leptos::prelude::*;
 
-use shardlab_lab_sql::dry_run::DEFAULT_WORK_LIMIT;
+use shardlab_lab_sql::view::dry_run::DEFAULT_WORK_LIMIT;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;

@@ -13,10 +13,10 @@
 use leptos::either::EitherOf3;
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_sql::command;
-use shardlab_lab_sql::command::ImportWarning;
-use shardlab_lab_sql::inspect::SqlClusterView;
-use shardlab_lab_sql::view_model;
+use shardlab_lab_sql::language::command;
+use shardlab_lab_sql::language::command::ImportWarning;
+use shardlab_lab_sql::view::inspect::SqlClusterView;
+use shardlab_lab_sql::view::view_model;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{EXECUTION_BUDGET, Player};
 use shardlab_ui::widgets::editor::highlight::HighlightedText;
@@ -397,7 +397,7 @@ fn import_warnings(warnings: Vec<String>) -> Option<impl IntoView> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_lab_sql::inspect::{ColumnView, TableView};
+    use shardlab_lab_sql::view::inspect::{ColumnView, TableView};
     use wasm_bindgen_test::wasm_bindgen_test;
 
     #[wasm_bindgen_test]

@@ -4,7 +4,8 @@
 //! script to the scenario and plays until it has completed.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::{command, fill, view_model};
+use shardlab_lab_sql::language::{command, fill};
+use shardlab_lab_sql::view::view_model;
 
 use crate::cluster::{Cluster, play_command};
 use crate::editor::settle_after_write;

@@ -3,11 +3,11 @@
 //! A cell's shade shows the shard's load against capacity. Selecting a cell lists its busiest
 //! keys with their statements. If one key stands out, the panel offers *cures*: commands that add a
 //! cache, for example. A cure takes effect at the playhead, so that the map then shows the
-//! load before and after it. `shardlab_lab_sql::heat` computes all of this.
+//! load before and after it. `shardlab_lab_sql::view::heat` computes all of this.
 
 use leptos::prelude::*;
 use shardlab_builder::parts::with_requirement;
-use shardlab_lab_sql::heat::{
+use shardlab_lab_sql::view::heat::{
     CellDetails, CellPosition, CellRange, Cure, HeatMap, KeyLoad, StatementCount, cell_details,
     first_hot_cell, heat_map,
 };

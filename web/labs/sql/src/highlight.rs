@@ -4,8 +4,8 @@
 //! comment ends. The scanner can keep comments, and accepts SQL that is still being typed.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::command::is_keyword;
-use shardlab_lab_sql::command::scanner::{Class, Token, scan};
+use shardlab_lab_sql::language::command::is_keyword;
+use shardlab_lab_sql::language::command::scanner::{Class, Token, scan};
 use shardlab_ui::widgets::editor::HighlightSpan;
 
 /// Empty for a token that has no color.

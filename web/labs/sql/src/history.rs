@@ -5,8 +5,8 @@
 //! sequence number of its completion event in the trace.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::statement_view::{CompletionStatus, StatementView};
-use shardlab_lab_sql::view_model::{self, StatementSummary};
+use shardlab_lab_sql::view::statement_view::{CompletionStatus, StatementView};
+use shardlab_lab_sql::view::view_model::{self, StatementSummary};
 use shardlab_layout::unit;
 use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::player::{Player, Target};

@@ -5,7 +5,9 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::{GatewayLeaseView, JobStatus, JobView, ScanView, VersionView};
+use shardlab_lab_sql::view::inspect::{
+    GatewayLeaseView, JobStatus, JobView, ScanView, VersionView,
+};
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_ui::views::display::short_name;

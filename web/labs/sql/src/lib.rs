@@ -49,7 +49,7 @@ pub mod workload;
 
 use leptos::prelude::*;
 use shardlab_lab_sql::Process;
-use shardlab_lab_sql::inspect::SqlClusterView;
+use shardlab_lab_sql::view::inspect::SqlClusterView;
 use shardlab_layout::unit;
 use shardlab_ui::lab::{Console, ConsoleOpen, LabUi, MAX_STACKED_DESIGNS};
 use shardlab_ui::player::Player;
@@ -76,7 +76,7 @@ pub const UI: LabUi = LabUi {
     compares_designs: true,
     console: Some(Console {
         label: "SQL console",
-        starts_open: |session| !shardlab_lab_sql::setup::has_only_workload(session),
+        starts_open: |session| !shardlab_lab_sql::view::setup::has_only_workload(session),
     }),
     builder: Some(parts::form::sections),
     part_forms: Some(parts::draft::sections),
@@ -86,7 +86,7 @@ pub const UI: LabUi = LabUi {
     stage_label: Some("Cluster"),
     // Metrics are read at the playback position rather than over the whole run.
     has_live_metrics: true,
-    setup_end: shardlab_lab_sql::setup::end,
+    setup_end: shardlab_lab_sql::view::setup::end,
     ..LabUi::DEFAULT
 };
 

@@ -6,9 +6,9 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_sql::cost::CostEntry;
-use shardlab_lab_sql::statement_view::{FORCED_PLAN_CLIENT, PlanLine, StatementView};
-use shardlab_lab_sql::view_model::{self, Baseline, CostComparison};
+use shardlab_lab_sql::system::cost::CostEntry;
+use shardlab_lab_sql::view::statement_view::{FORCED_PLAN_CLIENT, PlanLine, StatementView};
+use shardlab_lab_sql::view::view_model::{self, Baseline, CostComparison};
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable_sql_output;
 use shardlab_ui::player::Player;

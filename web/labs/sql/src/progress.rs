@@ -3,7 +3,7 @@
 //! The crate root defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::MoveView;
+use shardlab_lab_sql::view::inspect::MoveView;
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_ui::widgets::button::Button;

@@ -4,8 +4,8 @@
 //! result costs no more to show than a small one.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::statement_view::ResultColumnView;
-use shardlab_lab_sql::view_model;
+use shardlab_lab_sql::view::statement_view::ResultColumnView;
+use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable_sql_output;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;

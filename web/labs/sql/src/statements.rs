@@ -7,9 +7,9 @@ use std::cmp::Reverse;
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_sql::cost::CostEntry;
-use shardlab_lab_sql::statement_view::{CompletionStatus, ShardCostView, StatementView};
-use shardlab_lab_sql::view_model;
+use shardlab_lab_sql::system::cost::CostEntry;
+use shardlab_lab_sql::view::statement_view::{CompletionStatus, ShardCostView, StatementView};
+use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
 use shardlab_layout::wording::{readable, readable_sql_output};
 use shardlab_ui::export;

@@ -8,7 +8,7 @@
 use std::fmt::Write as _;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::{PartitionSize, TableView};
+use shardlab_lab_sql::view::inspect::{PartitionSize, TableView};
 use shardlab_layout::unit;
 
 const MAX_BAR_HEIGHT: u64 = 16;

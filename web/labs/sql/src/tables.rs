@@ -4,8 +4,9 @@
 //! shard of its own. Each control runs the corresponding SQL statement.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::{ColumnView, TableView};
-use shardlab_lab_sql::{command, view_model};
+use shardlab_lab_sql::language::command;
+use shardlab_lab_sql::view::inspect::{ColumnView, TableView};
+use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::transient_list;

@@ -6,8 +6,8 @@
 //! While a job runs, gateways show their versions of its table, and shards show its scans.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::command::scanner::scan;
-use shardlab_lab_sql::inspect::{
+use shardlab_lab_sql::language::command::scanner::scan;
+use shardlab_lab_sql::view::inspect::{
     ActivityView, FinishedMove, FlowView, GroupView, MoveView, NodeView, RowCopyView,
     SqlClusterView, activity_view,
 };

@@ -3,10 +3,10 @@
 //! Each *span*, such as a request to a shard or an fsync, is a bar on a common time axis, which
 //! shows where the statement's time went. Pressing a span seeks to its middle, so that the cluster
 //! picture shows that moment, and a cursor marks the playback position.
-//! `shardlab_lab_sql::waterfall` reconstructs the spans.
+//! `shardlab_lab_sql::view::waterfall` reconstructs the spans.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::waterfall::{self, Span, SpanKind};
+use shardlab_lab_sql::view::waterfall::{self, Span, SpanKind};
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_ui::player::session::{Session, Time};

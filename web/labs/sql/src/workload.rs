@@ -2,8 +2,8 @@
 
 use leptos::prelude::*;
 use shardlab_builder::quick::{self, workload_text};
-use shardlab_lab_sql::inspect::{WorkloadError, WorkloadView};
-use shardlab_lab_sql::view_model;
+use shardlab_lab_sql::view::inspect::{WorkloadError, WorkloadView};
+use shardlab_lab_sql::view::view_model;
 use shardlab_layout::wording::readable;
 use shardlab_layout::{unit, wording};
 use shardlab_ui::player::Player;

@@ -4,7 +4,7 @@
 //! example, if the root has two children with 30 and 10 leaves, the first child takes three quarters
 //! of the width. Unlike a drawing with arrows, this has room for the whole tree.
 
-use shardlab_lab_storage::inspect::{BtreeView, PageState, PageView};
+use shardlab_lab_storage::view::inspect::{BtreeView, PageState, PageView};
 use shardlab_layout::unit;
 
 use super::labels::fraction;
@@ -69,7 +69,7 @@ fn labels(page: &PageView) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_lab_storage::inspect::KeyRange;
+    use shardlab_lab_storage::view::inspect::KeyRange;
     use wasm_bindgen_test::wasm_bindgen_test;
 
     #[wasm_bindgen_test]

@@ -12,9 +12,9 @@ mod lsm;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_storage::closeup::{EngineCloseup, EntryView, Structure, engine_closeup};
-use shardlab_lab_storage::inspect::{EngineLayout, EngineView};
-use shardlab_lab_storage::view_model;
+use shardlab_lab_storage::view::closeup::{EngineCloseup, EntryView, Structure, engine_closeup};
+use shardlab_lab_storage::view::inspect::{EngineLayout, EngineView};
+use shardlab_lab_storage::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::closeup::marks::{highlights_part, node_chip};
 use shardlab_ui::closeup::{CloseupOptions, publish_name_colors};

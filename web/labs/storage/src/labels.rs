@@ -1,7 +1,7 @@
 //! The text of an engine's panel: its title, status line and amplification table.
 
-use shardlab_lab_storage::amplification::AmplificationRange;
-use shardlab_lab_storage::inspect::EngineView;
+use shardlab_lab_storage::view::amplification::AmplificationRange;
+use shardlab_lab_storage::view::inspect::EngineView;
 use shardlab_layout::picture::model::{Note, Tone};
 use shardlab_layout::unit;
 
@@ -120,7 +120,8 @@ pub fn bytes(count: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_lab_storage::{LAB, view_model};
+    use shardlab_lab_storage::LAB;
+    use shardlab_lab_storage::view::view_model;
     use shardlab_runtime::lab::Registry;
     use shardlab_ui::player::session::Session;
     use wasm_bindgen_test::wasm_bindgen_test;

@@ -12,8 +12,9 @@ mod lsm;
 pub mod picture;
 
 use leptos::prelude::*;
-use shardlab_lab_storage::inspect::EngineView;
-use shardlab_lab_storage::{Process, view_model};
+use shardlab_lab_storage::Process;
+use shardlab_lab_storage::view::inspect::EngineView;
+use shardlab_lab_storage::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;

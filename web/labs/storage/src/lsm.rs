@@ -4,7 +4,7 @@
 //! compaction merges overlapping files into narrow ones on the next level. A level has a line for
 //! each *sorted run*, which is a sequence of files that do not overlap.
 
-use shardlab_lab_storage::inspect::{KeyRange, LsmView, TableView};
+use shardlab_lab_storage::view::inspect::{KeyRange, LsmView, TableView};
 use shardlab_layout::unit;
 
 use super::labels::{bytes, fraction};

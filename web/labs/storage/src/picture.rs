@@ -13,7 +13,7 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_storage::inspect::{EngineLayout, EngineView};
+use shardlab_lab_storage::view::inspect::{EngineLayout, EngineView};
 use shardlab_layout::unit;
 use shardlab_ui::picture::{NodeCard, watch_nodes};
 use shardlab_ui::player::Player;

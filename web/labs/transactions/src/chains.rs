@@ -6,8 +6,8 @@
 
 use leptos::prelude::*;
 use shardlab_builder::challenges::RESET_SESSION;
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::view::inspect::{
     DatabaseView, RowVersionView, SnapshotView, VersionPosition,
 };
 use shardlab_ui::player::{Player, Target};
@@ -161,7 +161,8 @@ fn readers(db: &DatabaseView, version: VersionPosition) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_lab_transactions::{LAB, view_model};
+    use shardlab_lab_transactions::LAB;
+    use shardlab_lab_transactions::view::view_model;
     use shardlab_runtime::lab::Registry;
     use shardlab_runtime::session::Session;
     use wasm_bindgen_test::wasm_bindgen_test;

@@ -16,12 +16,12 @@
 use std::fmt::Write as _;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::system::message::StepResult;
+use shardlab_lab_transactions::system::step::SessionStep;
+use shardlab_lab_transactions::view::inspect::{
     DatabaseView, RowVersionView, SessionStepView, TxnSpanView, VersionChainView,
 };
-use shardlab_lab_transactions::message::StepResult;
-use shardlab_lab_transactions::step::SessionStep;
 use shardlab_layout::unit;
 
 const STEP_WIDTH: u32 = 34;

@@ -18,9 +18,9 @@ mod workload;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::contention::ContentionView;
-use shardlab_lab_transactions::inspect::{DatabaseView, IsolationView};
-use shardlab_lab_transactions::view_model;
+use shardlab_lab_transactions::view::contention::ContentionView;
+use shardlab_lab_transactions::view::inspect::{DatabaseView, IsolationView};
+use shardlab_lab_transactions::view::view_model;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::{highlights_part, machine_buttons};
 use shardlab_ui::closeup::publish_name_colors;

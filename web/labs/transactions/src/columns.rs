@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use shardlab_builder::challenges::RESET_SESSION;
-use shardlab_lab_transactions::inspect::DatabaseView;
+use shardlab_lab_transactions::view::inspect::DatabaseView;
 use shardlab_runtime::scenario::Command;
 use shardlab_ui::player::session::Session;
 

@@ -5,7 +5,7 @@
 //! changes the initial data.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::view_model;
+use shardlab_lab_transactions::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Edit;

@@ -8,10 +8,10 @@
 //! interleaves the transactions, which is what a newcomer would not think of doing.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::DatabaseView;
-use shardlab_lab_transactions::message::StepResult;
-use shardlab_lab_transactions::step::SessionStep;
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::system::message::StepResult;
+use shardlab_lab_transactions::system::step::SessionStep;
+use shardlab_lab_transactions::view::inspect::DatabaseView;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Duration, PlannedStatement, Session};
 

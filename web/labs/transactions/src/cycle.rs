@@ -10,10 +10,10 @@
 //! The `graph` module does the drawing. The crate root defines the terms.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::explain::{Dependency, Witness, dependencies, witnesses};
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
-use shardlab_lab_transactions::message::LockWait;
-use shardlab_lab_transactions::verdict::AnomalyFinding;
+use shardlab_lab_transactions::check::verdict::AnomalyFinding;
+use shardlab_lab_transactions::system::message::LockWait;
+use shardlab_lab_transactions::view::explain::{Dependency, Witness, dependencies, witnesses};
+use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::transient_list;

@@ -7,8 +7,8 @@
 //! through a link. The work is spread over animation frames to keep the page responsive.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
-use shardlab_lab_transactions::view_model;
+use shardlab_lab_transactions::view::outcome::{InterleavingOutcome, OutcomeTally, TallyEntry};
+use shardlab_lab_transactions::view::view_model;
 use shardlab_runtime::lab::Registry;
 use shardlab_ui::player::session::{Interleavings, Session};
 use shardlab_ui::player::{EXECUTION_BUDGET, Player, encode_link};

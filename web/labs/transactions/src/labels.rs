@@ -3,12 +3,12 @@
 //! These are pure functions of the view model, so they can be tested without a browser. The crate
 //! root defines the terms.
 
-use shardlab_lab_transactions::inspect::{
+use shardlab_lab_transactions::check::verdict::AnomalyFinding;
+use shardlab_lab_transactions::system::message::{NamedRow, StepError, StepResult};
+use shardlab_lab_transactions::system::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::view::inspect::{
     DatabaseView, IsolationView, SessionStepView, WorkloadCounts,
 };
-use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
-use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
-use shardlab_lab_transactions::verdict::AnomalyFinding;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 use shardlab_layout::unit;
 use shardlab_layout::wording::capitalize;

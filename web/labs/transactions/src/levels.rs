@@ -9,11 +9,13 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_transactions::hermitage::{self, ANOMALIES};
-use shardlab_lab_transactions::inspect::DatabaseView;
-use shardlab_lab_transactions::level::LEVELS;
-use shardlab_lab_transactions::outcome::InterleavingOutcome;
-use shardlab_lab_transactions::{IsolationLevel, columns, view_model};
+use shardlab_lab_transactions::IsolationLevel;
+use shardlab_lab_transactions::language::columns;
+use shardlab_lab_transactions::system::level::LEVELS;
+use shardlab_lab_transactions::view::hermitage::{self, ANOMALIES};
+use shardlab_lab_transactions::view::inspect::DatabaseView;
+use shardlab_lab_transactions::view::outcome::InterleavingOutcome;
+use shardlab_lab_transactions::view::view_model;
 use shardlab_runtime::lab::Registry;
 use shardlab_ui::player::encode_link;
 use shardlab_ui::player::session::Session;

@@ -32,8 +32,9 @@ pub mod values;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::inspect::{DatabaseReplicaView, DatabaseView, Role};
-use shardlab_lab_transactions::{Process, view_model};
+use shardlab_lab_transactions::Process;
+use shardlab_lab_transactions::view::inspect::{DatabaseReplicaView, DatabaseView, Role};
+use shardlab_lab_transactions::view::view_model;
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};

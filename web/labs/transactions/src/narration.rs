@@ -5,11 +5,11 @@
 //! This module finds the step of each action, and describes it in view of the steps before it.
 
 use shardlab_builder::challenges::RESET_SESSION;
-use shardlab_lab_transactions::explain::{Dependency, dependencies};
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, VersionPosition};
-use shardlab_lab_transactions::message::{StepError, StepResult};
-use shardlab_lab_transactions::step::SessionStep;
-use shardlab_lab_transactions::view_model;
+use shardlab_lab_transactions::system::message::{StepError, StepResult};
+use shardlab_lab_transactions::system::step::SessionStep;
+use shardlab_lab_transactions::view::explain::{Dependency, dependencies};
+use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView, VersionPosition};
+use shardlab_lab_transactions::view::view_model;
 use shardlab_layout::wording::capitalize;
 use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::{ActionView, Session};

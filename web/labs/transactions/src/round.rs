@@ -8,11 +8,11 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use shardlab_builder::challenges::{RESET_SESSION, reset_steps};
-use shardlab_lab_transactions::explain::{Dependency, dependencies};
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
-use shardlab_lab_transactions::message::{StepError, StepResult};
-use shardlab_lab_transactions::step::SessionStep;
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::system::message::{StepError, StepResult};
+use shardlab_lab_transactions::system::step::SessionStep;
+use shardlab_lab_transactions::view::explain::{Dependency, dependencies};
+use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView};
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::player::session::{Duration, PlannedStatement, Time};
@@ -230,7 +230,8 @@ pub(crate) fn repeat(db: &DatabaseView, level: &str, gap: Duration) -> Vec<Plann
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use shardlab_lab_transactions::{LAB, view_model};
+    use shardlab_lab_transactions::LAB;
+    use shardlab_lab_transactions::view::view_model;
     use shardlab_runtime::lab::Registry;
     use shardlab_runtime::session::Session;
     use wasm_bindgen_test::wasm_bindgen_test;

@@ -16,10 +16,10 @@
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::explain::witnesses;
-use shardlab_lab_transactions::inspect::DatabaseView;
-use shardlab_lab_transactions::message::StepResult;
-use shardlab_lab_transactions::step::SessionStep;
+use shardlab_lab_transactions::system::message::StepResult;
+use shardlab_lab_transactions::system::step::SessionStep;
+use shardlab_lab_transactions::view::explain::witnesses;
+use shardlab_lab_transactions::view::inspect::DatabaseView;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 
 use super::chart::hue;

@@ -5,8 +5,8 @@
 //! doctors (Cahill, Röhm and Fekete, 2008). A `hospital` of ones and zeros also has its values
 //! put into words, whoever its doctors are. Any other database keeps its names and numbers.
 
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, VersionChainView, VersionPosition};
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::view::inspect::{DatabaseView, VersionChainView, VersionPosition};
 use shardlab_layout::wording::capitalize;
 
 const NOBODY_ON_CALL: &str = "Nobody is on call.";

@@ -5,9 +5,9 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_transactions::explain::explain_reads;
-use shardlab_lab_transactions::inspect::{AlignedStepView, DatabaseView, align_steps};
-use shardlab_lab_transactions::view_model;
+use shardlab_lab_transactions::view::explain::explain_reads;
+use shardlab_lab_transactions::view::inspect::{AlignedStepView, DatabaseView, align_steps};
+use shardlab_lab_transactions::view::view_model;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 

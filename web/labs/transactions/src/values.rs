@@ -4,7 +4,8 @@
 //! was lost.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::{Process, view_model};
+use shardlab_lab_transactions::Process;
+use shardlab_lab_transactions::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;

@@ -19,7 +19,8 @@
 //! overdraft.
 
 use shardlab_base::Time;
-use shardlab_lab_commit::{Process, inspect};
+use shardlab_lab_commit::Process;
+use shardlab_lab_commit::view::inspect;
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{events, metric, metric_millionths, run, violations};
 

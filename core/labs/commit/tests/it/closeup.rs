@@ -1,7 +1,7 @@
 //! The view model that follows one transfer through its protocol.
 
 use crate::LABS;
-use shardlab_lab_commit::closeup::*;
+use shardlab_lab_commit::view::closeup::*;
 use shardlab_runtime::session::Session;
 
 fn run(options: &str, script: &str) -> BankDetails {
@@ -12,7 +12,7 @@ fn run(options: &str, script: &str) -> BankDetails {
     let mut session = Session::open(LABS, &text);
     session.run_to_end();
     session.seek(session.end());
-    let bank = shardlab_lab_commit::view_model::bank(&session, 0).unwrap();
+    let bank = shardlab_lab_commit::view::view_model::bank(&session, 0).unwrap();
     details(&session, 0, Some(&bank.transfers[0].name)).unwrap()
 }
 

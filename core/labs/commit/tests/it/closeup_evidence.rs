@@ -1,7 +1,7 @@
 //! What a close-up shows of decisions and of waiting audits.
 
 use crate::LABS;
-use shardlab_lab_commit::closeup::evidence::*;
+use shardlab_lab_commit::view::closeup::evidence::*;
 use shardlab_runtime::session::Session;
 
 /// The copies of the first of twelve payments. The others push it out of the entries that

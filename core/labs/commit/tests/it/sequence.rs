@@ -1,14 +1,14 @@
 //! The rows of the sequence diagram of a transfer.
 
 use crate::LABS;
-use shardlab_lab_commit::sequence::*;
+use shardlab_lab_commit::view::sequence::*;
 use shardlab_runtime::session::Session;
 
 fn rows_of_last_transfer(text: &str) -> Vec<SequenceRow> {
     let mut session = Session::open(LABS, text);
     session.run_to_end();
     session.seek(session.end());
-    let bank = shardlab_lab_commit::view_model::bank(&session, 0).unwrap();
+    let bank = shardlab_lab_commit::view::view_model::bank(&session, 0).unwrap();
     sequence(&session, 0, &bank.transfers[0].name).unwrap().rows
 }
 

@@ -22,7 +22,8 @@
 //! ones. A parameter named `extra` holds additional scenario lines.
 
 use shardlab_base::{Rng, Time};
-use shardlab_lab_commit::{Process, inspect};
+use shardlab_lab_commit::Process;
+use shardlab_lab_commit::view::inspect;
 use shardlab_runtime::session::Session;
 use shardlab_runtime::session::benchmark::run_events;
 use shardlab_testkit::{SeedReport, bugs, counters, run, scale};

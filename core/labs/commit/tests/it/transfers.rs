@@ -95,7 +95,7 @@ fn protocol_costs_match_literature() {
 #[test]
 fn cost_formulas_and_imbalance_match_measurements() {
     use shardlab_lab_commit::Process;
-    use shardlab_lab_commit::cost::{CountRange, TransferCost};
+    use shardlab_lab_commit::view::cost::{CountRange, TransferCost};
     let variants = [
         "two-phase",
         "two-phase, shard-coordinated",
@@ -182,7 +182,7 @@ fn saga_that_visits_a_shard_twice_has_no_cost_formula() {
     for (payee, has_formula) in [(3, false), (4, true)] {
         let pay = format!("at 10ms pay 30 from 1 2 to {payee}");
         let session = run(LABS, &format!("transfers 2 shards, 4 accounts, saga\n{pay}\nend 1s\n"));
-        let costs = shardlab_lab_commit::view_model::transfer_costs(&session);
+        let costs = shardlab_lab_commit::view::view_model::transfer_costs(&session);
         assert_eq!(costs[0].formulas.is_some(), has_formula, "{pay}");
     }
 }
@@ -530,7 +530,7 @@ fn silent_loss_appears_in_imbalance_metrics() {
 #[test]
 fn calvin_lanes_mention_no_votes() {
     let summaries = |text: &str| -> Vec<String> {
-        let bank = shardlab_lab_commit::view_model::bank(&run_to_end(LABS, text), 0).unwrap();
+        let bank = shardlab_lab_commit::view::view_model::bank(&run_to_end(LABS, text), 0).unwrap();
         bank.transfers[0].lanes.iter().map(|lane| lane.summary.clone()).collect()
     };
     let funded = single_transfer("calvin", 2, "end 1s\n");
@@ -547,7 +547,7 @@ fn calvin_lanes_mention_no_votes() {
 
 /// The summary of n1's lane in the attempt `name`, at the end of the run.
 fn first_lane(scenario: &str, name: &str) -> String {
-    let bank = shardlab_lab_commit::view_model::bank(&run_to_end(LABS, scenario), 0).unwrap();
+    let bank = shardlab_lab_commit::view::view_model::bank(&run_to_end(LABS, scenario), 0).unwrap();
     let transfer = bank.transfers.iter().find(|transfer| transfer.name == name).unwrap();
     transfer.lanes[0].summary.clone()
 }

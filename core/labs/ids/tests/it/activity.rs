@@ -1,7 +1,7 @@
 //! The measurements that the strip and the stage show for ID generators.
 
 use shardlab_base::{Duration, Time};
-use shardlab_lab_ids::view_model::{IdOrder, generators};
+use shardlab_lab_ids::view::view_model::{IdOrder, generators};
 use shardlab_runtime::session::{ActivityBucket, Session};
 use shardlab_testkit::{metric, run_strict};
 

@@ -1,6 +1,6 @@
 //! Generators with `unlimited ids`, whose index forgets all but its last two partitions.
 
-use shardlab_lab_ids::view_model::generators;
+use shardlab_lab_ids::view::view_model::generators;
 use shardlab_testkit::evidence::verdict_on;
 use shardlab_testkit::{metric, run_strict};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use shardlab_lab_placement::Process;
-use shardlab_lab_placement::display::describe_change;
-use shardlab_lab_placement::view_model::final_moves;
+use shardlab_lab_placement::view::display::describe_change;
+use shardlab_lab_placement::view::view_model::final_moves;
 use shardlab_runtime::session::Session;
 
 use crate::LABS;

@@ -1,6 +1,6 @@
 //! Vertical partitioning of the largest table that a scenario can declare.
 
-use shardlab_lab_placement::tables::view_model::column_layouts;
+use shardlab_lab_placement::system::tables::view_model::column_layouts;
 use shardlab_runtime::session::Session;
 
 use crate::LABS;

@@ -1,8 +1,8 @@
 //! A placement analysis (`place`) computes where a strategy puts keys, without simulating nodes.
 //! Computing it in small steps must give the same results as a single pass.
 
-use shardlab_lab_placement::view_model::startup_stage;
-use shardlab_lab_placement::views::{analysis_view, sample_keys};
+use shardlab_lab_placement::view::view_model::startup_stage;
+use shardlab_lab_placement::view::views::{analysis_view, sample_keys};
 use shardlab_runtime::session::{Session, Time};
 
 use crate::LABS;

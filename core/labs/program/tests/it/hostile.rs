@@ -1,7 +1,7 @@
 //! A program from a link can reach nothing, and is stopped with a clear verdict if it misbehaves.
 
 use crate::{client, cluster, failure_of, log_lines, run, run_alone};
-use shardlab_lab_program::view_model::first_failure;
+use shardlab_lab_program::view::view_model::first_failure;
 
 #[track_caller]
 fn assert_all_halt(reason: &str, programs: &[&str]) {

@@ -17,7 +17,7 @@ mod rewind;
 mod statement;
 mod verdicts;
 
-use shardlab_lab_program::view_model::{Failure, first_failure};
+use shardlab_lab_program::view::view_model::{Failure, first_failure};
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::session::Session;
 

@@ -78,8 +78,9 @@ fn repair_completes_across_multiple_pages() {
     let mut cluster = TestCluster::new(20, 3, spec, &[]);
     // More than two repair pages (256 records each) of keys, all in one Merkle leaf.
     let keys = (0..u64::MAX).map(|number| Key::new(&format!("k{number}")));
-    let keys =
-        keys.filter(|key| key.position() >> (u64::BITS - crate::node::MERKLE_DEPTH) == 0).take(600);
+    let keys = keys
+        .filter(|key| key.position() >> (u64::BITS - crate::system::node::MERKLE_DEPTH) == 0)
+        .take(600);
     // Client IDs follow those of the storage nodes.
     let client = NodeId(cluster.node_count);
     for (number, key) in keys.enumerate() {

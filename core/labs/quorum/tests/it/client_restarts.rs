@@ -1,7 +1,7 @@
 //! A restarted client remains the same writer and continues its workload.
 
 use shardlab_lab_quorum::Process;
-use shardlab_lab_quorum::record::Record;
+use shardlab_lab_quorum::system::record::Record;
 use shardlab_runtime::lab::ClusterView;
 use shardlab_testkit::{assert_holds, run_to_end};
 

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use shardlab_base::{Duration, NodeId, Rng};
-use shardlab_lab_quorum::layout::{Layout, Member};
-use shardlab_lab_quorum::replication::NodeLocation;
-use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
+use shardlab_lab_quorum::system::layout::{Layout, Member};
+use shardlab_lab_quorum::system::replication::NodeLocation;
+use shardlab_lab_quorum::system::router::{ClientConfig, QuorumRouterConfig};
 use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
 use shardlab_runtime::client::{NodeEvent, Timeouts};
 use shardlab_sim::{
@@ -65,7 +65,7 @@ impl TestCluster {
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {
                 coordinator_deadline: spec.coordinator_deadline(),
-                levels: shardlab_lab_quorum::replication::DefaultLevels::default(),
+                levels: shardlab_lab_quorum::system::replication::DefaultLevels::default(),
                 layout: layout.clone(),
                 // Keep concurrent versions as siblings instead of letting the last write win.
                 lww: false,

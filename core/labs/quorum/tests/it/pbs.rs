@@ -9,10 +9,10 @@ use std::rc::Rc;
 
 use shardlab_base::machine::{Context, Effect, Input, Machine};
 use shardlab_base::{Duration, NodeId, Rng, Time};
-use shardlab_lab_quorum::layout::{Layout, Member};
-use shardlab_lab_quorum::message::PutRequest;
-use shardlab_lab_quorum::record::Cell;
-use shardlab_lab_quorum::replication::{Actor, Dot, NodeLocation, VersionVector};
+use shardlab_lab_quorum::system::layout::{Layout, Member};
+use shardlab_lab_quorum::system::message::PutRequest;
+use shardlab_lab_quorum::system::record::Cell;
+use shardlab_lab_quorum::system::replication::{Actor, Dot, NodeLocation, VersionVector};
 use shardlab_lab_quorum::{Config, Durable, Message, Process, Spec, Timer};
 use shardlab_storage::{Key, Value, Version};
 

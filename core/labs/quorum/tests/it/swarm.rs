@@ -8,8 +8,8 @@ mod cluster;
 mod faults;
 
 use cluster::{Coverage, SwarmRun};
-use shardlab_lab_quorum::bugs::Bug;
-use shardlab_lab_quorum::invariants::QuorumInvariant;
+use shardlab_lab_quorum::check::invariants::QuorumInvariant;
+use shardlab_lab_quorum::system::bugs::Bug;
 use shardlab_testkit::scale;
 
 const INVARIANTS: [QuorumInvariant; 4] = [

@@ -15,10 +15,10 @@
 
 use std::fs;
 
-use shardlab_lab_quorum::inspect::{
+use shardlab_lab_quorum::view::inspect::{
     MERKLE_LEAVES, hints, key_replicas, merkle_diffs, most_divergent_key,
 };
-use shardlab_lab_quorum::view_model::tree_differences;
+use shardlab_lab_quorum::view::view_model::tree_differences;
 use shardlab_runtime::session::{Session, Time};
 use shardlab_testkit::files;
 

@@ -2,7 +2,7 @@
 
 use crate::LABS;
 use shardlab_base::Time;
-use shardlab_lab_raft::closeup::*;
+use shardlab_lab_raft::view::closeup::*;
 use shardlab_runtime::session::Session;
 
 fn group_at(millis: u64, script: &str) -> GroupCloseup {

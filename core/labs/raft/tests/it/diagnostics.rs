@@ -83,7 +83,7 @@ fn members_adds_back_a_node_that_left() {
         let mut session = Session::open(LABS, &text);
         while !session.compute(/* max_events */ 100_000) {}
         session.seek(session.end());
-        for replica in shardlab_lab_raft::view_model::replicas(&session) {
+        for replica in shardlab_lab_raft::view::view_model::replicas(&session) {
             assert_eq!(replica.voters.len(), 3, "{text}");
         }
     }
@@ -98,13 +98,13 @@ fn last_voter_cannot_leave() {
     while !session.compute(/* max_events */ 100_000) {}
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
     session.seek(session.end());
-    let voter_counts: Vec<usize> = shardlab_lab_raft::view_model::replicas(&session)
+    let voter_counts: Vec<usize> = shardlab_lab_raft::view::view_model::replicas(&session)
         .iter()
         .map(|replica| replica.voters.len())
         .collect();
     assert!(voter_counts.contains(&1) && !voter_counts.contains(&0), "{voter_counts:?}");
     assert!(
-        shardlab_lab_raft::view_model::replicas(&session)
+        shardlab_lab_raft::view::view_model::replicas(&session)
             .into_iter()
             .any(|replica| replica.is_leader())
     );
@@ -116,7 +116,7 @@ fn transfer_does_not_displace_pending_membership_change() {
     let text = "raft 5 nodes\nat 10ms members n1 n2 n3\nat 20ms transfer leader to n2\nend 6s";
     let mut session = shardlab_testkit::run(LABS, text);
     session.seek(session.end());
-    assert_eq!(shardlab_lab_raft::view_model::replicas(&session)[1].voters.len(), 3);
+    assert_eq!(shardlab_lab_raft::view::view_model::replicas(&session)[1].voters.len(), 3);
 }
 
 #[test]

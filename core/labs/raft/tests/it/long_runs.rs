@@ -1,6 +1,6 @@
 //! Runs of many minutes.
 
-use shardlab_lab_raft::view_model::entry_history;
+use shardlab_lab_raft::view::view_model::entry_history;
 use shardlab_testkit::run_to_end;
 
 use crate::LABS;

@@ -7,7 +7,7 @@ use std::rc::Rc;
 
 use shardlab_base::hash::mix;
 use shardlab_base::{Duration, NodeId, Rng};
-use shardlab_lab_raft::kv::{Command, Kv, KvStore};
+use shardlab_lab_raft::system::kv::{Command, Kv, KvStore};
 use shardlab_raft::host::{
     App, Config, GroupId, GroupReplica, Host, HostEvent, InitialGroup, Request, WakeReason,
 };

@@ -3,7 +3,7 @@
 //! A `Session` simulates the whole run with `compute`; `seek` then moves the playback position that
 //! most views describe. `lanes` returns the timeline's markers. `Time` is in microseconds.
 
-use shardlab_lab_raft::view_model::{clients, entry_history, replicas};
+use shardlab_lab_raft::view::view_model::{clients, entry_history, replicas};
 use shardlab_runtime::session::{Session, Time};
 
 use crate::LABS;

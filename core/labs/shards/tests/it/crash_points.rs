@@ -9,7 +9,7 @@
 
 use shardlab_base::Time;
 use shardlab_lab_shards::Process;
-use shardlab_lab_shards::inspect::{self, ShardMachineView};
+use shardlab_lab_shards::view::inspect::{self, ShardMachineView};
 use shardlab_runtime::session::Session;
 use shardlab_runtime::session::view_model::TimelineLane;
 use shardlab_testkit::{assert_holds, metric, run_headless, scale};

@@ -33,9 +33,10 @@
 //! calls "per-client state" and the planted bug `lose-dedup` drops.
 
 use shardlab_base::{Duration, Time};
+use shardlab_lab_shards::Process;
 use shardlab_lab_shards::configuration::Configuration;
-use shardlab_lab_shards::heat::{GridSize, HeatArea, HeatCell, HeatMap, RowRange};
-use shardlab_lab_shards::{Process, inspect, view_model};
+use shardlab_lab_shards::view::heat::{GridSize, HeatArea, HeatCell, HeatMap, RowRange};
+use shardlab_lab_shards::view::{inspect, view_model};
 use shardlab_runtime::session::{EventView, Session, TraceDiff, TraceDiffStatus};
 use shardlab_testkit::{events, metric_millionths, run, violations};
 

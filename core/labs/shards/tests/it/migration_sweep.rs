@@ -10,7 +10,7 @@ use std::fmt::Write;
 
 use shardlab_base::Rng;
 use shardlab_lab_shards::Process;
-use shardlab_lab_shards::heat::{CellRange, GridSize, HeatCell, HeatMap, operations};
+use shardlab_lab_shards::view::heat::{CellRange, GridSize, HeatCell, HeatMap, operations};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{SeedReport, bugs, counters, run_headless, scale, sweep, violations};
 

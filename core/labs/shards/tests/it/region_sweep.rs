@@ -19,7 +19,8 @@
 use std::fmt::Write;
 
 use shardlab_base::Rng;
-use shardlab_lab_shards::{Process, inspect};
+use shardlab_lab_shards::Process;
+use shardlab_lab_shards::view::inspect;
 use shardlab_testkit::{SeedReport, bugs, counters, run, run_headless, scale, sweep, violations};
 
 use crate::LABS;

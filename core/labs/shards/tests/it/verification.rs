@@ -1,8 +1,8 @@
 //! The checksums of `verify` cover all of a shard's state.
 
 use shardlab_lab_shards::KvService;
-use shardlab_lab_shards::chunk::CopyCursor;
-use shardlab_lab_shards::data::{ClientRequest, MvccTimestamp, ShardData};
+use shardlab_lab_shards::system::chunk::CopyCursor;
+use shardlab_lab_shards::system::data::{ClientRequest, MvccTimestamp, ShardData};
 use shardlab_runtime::client::{Incarnation, Op};
 use shardlab_sharding::Service;
 use shardlab_storage::{Key, Value};

@@ -7,8 +7,8 @@
 use std::fmt::Write as _;
 
 use shardlab_base::Rng;
-use shardlab_lab_sql::clients::TRANSACTION_LOST;
-use shardlab_lab_sql::event::StatementResult;
+use shardlab_lab_sql::system::clients::TRANSACTION_LOST;
+use shardlab_lab_sql::system::event::StatementResult;
 use shardlab_runtime::session::Session;
 use shardlab_sql::Dialect;
 use shardlab_testkit::scale;

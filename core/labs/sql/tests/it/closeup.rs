@@ -2,7 +2,7 @@
 
 use crate::LABS;
 use shardlab_base::Time;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, RowState, closeup_view};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid, RowState, closeup_view};
 use shardlab_runtime::session::Session;
 
 const GUIDE: &str = include_str!("../../../../../docs/course/rows.md");

@@ -10,9 +10,9 @@
 use std::fmt::Write as _;
 
 use shardlab_lab_sql::Process;
-use shardlab_lab_sql::clients::TRANSACTION_LOST;
-use shardlab_lab_sql::event::{StatementOutcome, StatementResult};
-use shardlab_lab_sql::metrics::CompletedStatement;
+use shardlab_lab_sql::check::metrics::CompletedStatement;
+use shardlab_lab_sql::system::clients::TRANSACTION_LOST;
+use shardlab_lab_sql::system::event::{StatementOutcome, StatementResult};
 use shardlab_runtime::session::Session;
 use shardlab_sql::{Cluster, Settings};
 use shardlab_testkit::run_to_end;

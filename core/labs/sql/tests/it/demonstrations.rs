@@ -3,7 +3,7 @@
 
 use crate::LABS;
 use shardlab_base::{Duration, Time};
-use shardlab_lab_sql::command::Command as SqlCommand;
+use shardlab_lab_sql::language::command::Command as SqlCommand;
 use shardlab_lab_sql::{Process, Spec};
 use shardlab_runtime::scenario::{self, Command, Scenario, When};
 use shardlab_testkit::files;

@@ -2,7 +2,7 @@
 
 use crate::LABS;
 use crate::cases::check;
-use shardlab_lab_sql::heat::{CellDetails, cell_details, first_hot_cell, heat_map};
+use shardlab_lab_sql::view::heat::{CellDetails, cell_details, first_hot_cell, heat_map};
 use shardlab_testkit::{
     SeedReport, counters, open, run_headless, run_to_end, scale, sweep, violations,
 };

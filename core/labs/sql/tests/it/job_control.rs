@@ -2,7 +2,7 @@
 //! cancelled or fail.
 
 use shardlab_base::Time;
-use shardlab_lab_sql::event::StatementResult;
+use shardlab_lab_sql::system::event::StatementResult;
 use shardlab_runtime::session::Session;
 use shardlab_sql::metadata::JobPhase;
 

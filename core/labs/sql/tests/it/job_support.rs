@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use shardlab_base::{Duration, Time};
-use shardlab_lab_sql::metrics::CompletedStatement;
+use shardlab_lab_sql::check::metrics::CompletedStatement;
 use shardlab_lab_sql::{Process, SqlEvent};
 use shardlab_runtime::session::Session;
 use shardlab_sim::SimEventKind;

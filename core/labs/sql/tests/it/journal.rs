@@ -1,7 +1,7 @@
 //! The journal from which the page draws its diagrams reports what a run did.
 
 use crate::LABS;
-use shardlab_lab_sql::inspect::journal::Journal;
+use shardlab_lab_sql::view::inspect::journal::Journal;
 use shardlab_runtime::session::{Limits, Session};
 
 const SEATS: &str = r#"sql 2 shards, 1 worker, timeout 300ms

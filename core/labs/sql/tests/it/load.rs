@@ -2,7 +2,7 @@
 
 use crate::LABS;
 use shardlab_base::Time;
-use shardlab_lab_sql::inspect::load::{Contents, LoadView, Machine, load_charts, load_view};
+use shardlab_lab_sql::view::inspect::load::{Contents, LoadView, Machine, load_charts, load_view};
 use shardlab_runtime::session::Session;
 
 /// Ann's post draws about 54 reads a second, but a machine serves only 40. The first latency sizes

@@ -13,8 +13,8 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use shardlab_lab_sql::event::StatementResult;
-use shardlab_lab_sql::metrics::CompletedStatement;
+use shardlab_lab_sql::check::metrics::CompletedStatement;
+use shardlab_lab_sql::system::event::StatementResult;
 use shardlab_runtime::session::Session;
 use shardlab_sql::{Dialect, SqlState, Value};
 use shardlab_testkit::{counters, run_headless, scale, violations};

@@ -2,7 +2,7 @@
 //! its timeout and report the unresponsive shard, and no data may be lost.
 
 use shardlab_base::Duration;
-use shardlab_lab_sql::event::{Peer, StatementOutcome, StatementResult};
+use shardlab_lab_sql::system::event::{Peer, StatementOutcome, StatementResult};
 use shardlab_sharding::configuration::ShardId;
 use shardlab_testkit::{run_to_end, scale};
 use shardlab_testkit_sql::{cluster, rows};

@@ -6,7 +6,7 @@
 //! table. A checker that had stopped following a table would pass the first run, but not the second.
 
 use shardlab_base::Rng;
-use shardlab_lab_sql::keywords::CONSISTENT_INDEXES;
+use shardlab_lab_sql::language::keywords::CONSISTENT_INDEXES;
 use shardlab_runtime::session::{Outcome, Session};
 use shardlab_sql::Cluster;
 use shardlab_testkit::{SeedReport, run_headless, scale, sweep, violations};

@@ -6,11 +6,11 @@ use std::cell::Cell;
 
 use shardlab_base::{ExecutionBudget, budget};
 use shardlab_lab_sql::Process;
-use shardlab_lab_sql::command;
-use shardlab_lab_sql::dry_run::{run_on_copy, summarize};
-use shardlab_lab_sql::inspect::SqlClusterView;
-use shardlab_lab_sql::statement_view::{CompletionStatus, ResultColumnView, StatementView};
-use shardlab_lab_sql::view_model;
+use shardlab_lab_sql::language::command;
+use shardlab_lab_sql::view::dry_run::{run_on_copy, summarize};
+use shardlab_lab_sql::view::inspect::SqlClusterView;
+use shardlab_lab_sql::view::statement_view::{CompletionStatus, ResultColumnView, StatementView};
+use shardlab_lab_sql::view::view_model;
 use shardlab_runtime::session::Session;
 use shardlab_testkit::run_to_end;
 

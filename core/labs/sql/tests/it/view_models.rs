@@ -1,8 +1,9 @@
 //! The view models that the page shows, during faults, moves and resharding.
 
 use shardlab_base::{Duration, ExecutionBudget, Time};
-use shardlab_lab_sql::inspect::SqlClusterView;
-use shardlab_lab_sql::{command, view_model};
+use shardlab_lab_sql::language::command;
+use shardlab_lab_sql::view::inspect::SqlClusterView;
+use shardlab_lab_sql::view::view_model;
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{open, run_to_end};
 
@@ -281,7 +282,7 @@ end 3s"#,
     let sends = events.iter().filter(|event| event.kind == "sent" && event.node_name == "clients");
     assert!(sends.filter(|event| event.text.contains("select")).count() > 1);
 
-    let flows = shardlab_lab_sql::inspect::activity_view(&session, 0).flows;
+    let flows = shardlab_lab_sql::view::inspect::activity_view(&session, 0).flows;
     let to_gateway = flows.iter().filter(|flow| flow.shard.is_none());
     assert_eq!(to_gateway.map(|flow| flow.requests_per_second).sum::<u64>(), 1);
 }
@@ -297,7 +298,7 @@ end 3s"#;
     // The followers reject the broadcast at 2.2 s. By the next one, n3 has been elected.
     for (micros, replica) in [(2_250_000, "n1"), (2_500_000, "n3")] {
         session.seek(Time(micros));
-        let flows = shardlab_lab_sql::inspect::activity_view(&session, 0).flows;
+        let flows = shardlab_lab_sql::view::inspect::activity_view(&session, 0).flows;
         let to_shard = flows.iter().filter(|flow| flow.shard.is_some());
         let targets: Vec<String> = to_shard.map(|flow| session.node_name(flow.to)).collect();
         assert_eq!(targets, [replica]);
@@ -314,7 +315,7 @@ at 100ms ann: run "create table t (id int primary key); insert into t select i f
 workload 50/s, steady, from 1s, 100% "select id from t where id = :k", k uniform of 1000
 end 3s"#,
     );
-    let flows = shardlab_lab_sql::inspect::activity_view(&session, 0).flows;
+    let flows = shardlab_lab_sql::view::inspect::activity_view(&session, 0).flows;
     let to_cache = flows.iter().filter(|flow| session.node_name(flow.to) == "cache1");
     let rate: u64 = to_cache.map(|flow| flow.requests_per_second).sum();
     assert!(rate.abs_diff(50) <= 2, "{rate}");

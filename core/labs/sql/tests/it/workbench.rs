@@ -1,9 +1,10 @@
 //! Generated rows and trace waterfalls.
 
 use shardlab_base::{Duration, Time};
-use shardlab_lab_sql::statement_view::CompletionStatus;
-use shardlab_lab_sql::waterfall::{self, SpanKind, Waterfall};
-use shardlab_lab_sql::{command, fill, view_model};
+use shardlab_lab_sql::language::{command, fill};
+use shardlab_lab_sql::view::statement_view::CompletionStatus;
+use shardlab_lab_sql::view::view_model;
+use shardlab_lab_sql::view::waterfall::{self, SpanKind, Waterfall};
 use shardlab_runtime::session::{Limits, Session};
 use shardlab_testkit::open;
 

@@ -2,7 +2,7 @@
 
 use crate::LABS;
 use shardlab_base::Time;
-use shardlab_lab_storage::closeup::*;
+use shardlab_lab_storage::view::closeup::*;
 use shardlab_runtime::session::Session;
 
 #[test]

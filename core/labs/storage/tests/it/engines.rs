@@ -7,8 +7,8 @@
 
 use shardlab_base::Rng;
 use shardlab_lab_storage::Process;
-use shardlab_lab_storage::bugs::BUGS;
-use shardlab_lab_storage::inspect::{EngineLayout, EngineView, engine};
+use shardlab_lab_storage::system::bugs::BUGS;
+use shardlab_lab_storage::view::inspect::{EngineLayout, EngineView, engine};
 use shardlab_runtime::client::workload::KeyGenerator;
 use shardlab_runtime::scenario::parse;
 use shardlab_storage::disk::StorageOp;

@@ -1,6 +1,6 @@
 //! Runs that outlast the online checker's window, and commits at the very end of a run.
 
-use shardlab_lab_transactions::view_model;
+use shardlab_lab_transactions::view::view_model;
 use shardlab_runtime::session::Outcome;
 use shardlab_testkit::evidence::verdict_on;
 use shardlab_testkit::{assert_holds, files, metric, run_headless, run_to_end, scale, violations};

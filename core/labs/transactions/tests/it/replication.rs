@@ -12,11 +12,11 @@
 //! and `one-way` partitions in one direction. The Rust type `Session` is a whole simulation run.
 
 use shardlab_lab_transactions::Process;
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::system::message::{NamedRow, StepError, StepResult};
+use shardlab_lab_transactions::view::inspect::{
     DatabaseView, SessionStepView, VersionPosition, database,
 };
-use shardlab_lab_transactions::message::{NamedRow, StepError, StepResult};
 use shardlab_runtime::session::Session;
 use shardlab_testkit::{metric, run_strict, scale};
 

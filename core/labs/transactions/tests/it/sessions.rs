@@ -18,12 +18,16 @@ mod workloads;
 
 use shardlab_base::Time;
 use shardlab_lab_transactions::Process;
-use shardlab_lab_transactions::explain::{Dependency, Witness};
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, WatermarkView, align_steps, database};
-use shardlab_lab_transactions::message::{LockWait, StepError, StepResult};
-use shardlab_lab_transactions::view_model::zipf_thousandths;
-use shardlab_lab_transactions::{columns, explain, hermitage, level};
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::language::columns;
+use shardlab_lab_transactions::system::level;
+use shardlab_lab_transactions::system::message::{LockWait, StepError, StepResult};
+use shardlab_lab_transactions::view::explain::{Dependency, Witness};
+use shardlab_lab_transactions::view::inspect::{
+    DatabaseView, WatermarkView, align_steps, database,
+};
+use shardlab_lab_transactions::view::view_model::zipf_thousandths;
+use shardlab_lab_transactions::view::{explain, hermitage};
 use shardlab_runtime::scenario::rewrite::Edit;
 use shardlab_runtime::scenario::{Command, ParsedScenario, When, parse};
 use shardlab_runtime::session::{Session, Verdict};
@@ -184,7 +188,7 @@ fn savepoint_rollback_aborts_its_versions() {
     let found: Vec<String> = self::views(&dirty)[0]
         .findings
         .iter()
-        .map(shardlab_lab_transactions::verdict::AnomalyFinding::text)
+        .map(shardlab_lab_transactions::check::verdict::AnomalyFinding::text)
         .collect();
     assert_eq!(found, ["dirty read on x"]);
 }

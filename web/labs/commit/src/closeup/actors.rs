@@ -5,8 +5,8 @@
 //! A Raft group has one lifeline, which its present leader heads.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::inspect::BankView;
-use shardlab_lab_commit::sequence::SequenceView;
+use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::sequence::SequenceView;
 use shardlab_layout::picture::model::Node;
 use shardlab_ui::closeup::marks::machine_buttons;
 use shardlab_ui::player::Player;

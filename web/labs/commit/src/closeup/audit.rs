@@ -5,9 +5,9 @@
 //! therefore keeps the earlier answers in view, as in `Ann $100 + Bob ?`, while the balances change.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::closeup::BankDetails;
-use shardlab_lab_commit::closeup::evidence::{AuditProgress, AuditView};
-use shardlab_lab_commit::inspect::{BankNodeView, BankView};
+use shardlab_lab_commit::view::closeup::BankDetails;
+use shardlab_lab_commit::view::closeup::evidence::{AuditProgress, AuditView};
+use shardlab_lab_commit::view::inspect::{BankNodeView, BankView};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;

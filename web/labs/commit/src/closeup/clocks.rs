@@ -7,7 +7,7 @@
 use std::ops::Range;
 
 use leptos::prelude::*;
-use shardlab_lab_commit::closeup::clocks::{ClockReading, ClocksView, Timestamp};
+use shardlab_lab_commit::view::closeup::clocks::{ClockReading, ClocksView, Timestamp};
 use shardlab_layout::precision::Precision;
 use shardlab_ui::closeup::CloseupOptions;
 use shardlab_ui::closeup::marks::highlights_part;

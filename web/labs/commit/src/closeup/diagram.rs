@@ -8,7 +8,7 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_commit::sequence::{
+use shardlab_lab_commit::view::sequence::{
     Delivery, Lifeline, RowKind, SequenceRow, SequenceView, add_concurrent_debit, sequence,
 };
 use shardlab_layout::chord::transit_fraction;

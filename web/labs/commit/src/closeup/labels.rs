@@ -4,9 +4,9 @@
 //! protocol. This module renames the rows, for example from PREPARE to Percolator's PREWRITE, and
 //! removes those that would only repeat what the cards show.
 
-use shardlab_lab_commit::closeup::BankDetails;
-use shardlab_lab_commit::closeup::clocks::Timestamp;
-use shardlab_lab_commit::sequence::{
+use shardlab_lab_commit::view::closeup::BankDetails;
+use shardlab_lab_commit::view::closeup::clocks::Timestamp;
+use shardlab_lab_commit::view::sequence::{
     LockChange, RowKind, SequenceRow, SequenceView, Subject, Tone,
 };
 

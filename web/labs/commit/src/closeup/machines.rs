@@ -8,9 +8,9 @@
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_commit::closeup::percolator::PercolatorColumns;
-use shardlab_lab_commit::closeup::{BankDetails, SagaProgress};
-use shardlab_lab_commit::inspect::{AccountView, BankNodeView, BankView};
+use shardlab_lab_commit::view::closeup::percolator::PercolatorColumns;
+use shardlab_lab_commit::view::closeup::{BankDetails, SagaProgress};
+use shardlab_lab_commit::view::inspect::{AccountView, BankNodeView, BankView};
 use shardlab_layout::picture::model::Node;
 use shardlab_ui::closeup::marks::{highlights_part, machine_buttons};
 use shardlab_ui::player::{Player, Target};
@@ -19,7 +19,7 @@ use shardlab_ui::widgets::transient_list::positional_list;
 
 use super::{Scene, audit, clocks, dollars, percolator, saga, signed_dollars};
 use crate::wording::AccountNames;
-use shardlab_lab_commit::closeup::evidence::{AuditProgress, AuditView};
+use shardlab_lab_commit::view::closeup::evidence::{AuditProgress, AuditView};
 
 const NO_RECORD: &str = "no record";
 pub(super) const MAX_SHARDS: usize = 4;

@@ -3,7 +3,7 @@
 //! The lab's protocols share their messages, which are named as in two-phase commit. In a parallel
 //! commit, a prepared write is called an intent, and a vote only reports whether it is stored.
 
-use shardlab_lab_commit::sequence::{RowKind, SequenceView, Subject, Tone};
+use shardlab_lab_commit::view::sequence::{RowKind, SequenceView, Subject, Tone};
 
 pub(super) fn name_intents(sequence: &mut SequenceView) {
     for row in &mut sequence.rows {

@@ -6,8 +6,8 @@
 //! which makes the data visible.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::closeup::evidence::AuditProgress;
-use shardlab_lab_commit::closeup::percolator::{
+use shardlab_lab_commit::view::closeup::evidence::AuditProgress;
+use shardlab_lab_commit::view::closeup::percolator::{
     PercolatorColumns, PercolatorLock, PercolatorVersion,
 };
 use shardlab_ui::closeup::marks::highlights_part;

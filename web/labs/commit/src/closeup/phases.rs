@@ -1,7 +1,7 @@
 //! Shades the two phases of two-phase commit behind the sequence diagram, and marks the commit
 //! point between them. Percolator has a commit point too, but it lies on the primary's shard.
 
-use shardlab_lab_commit::sequence::{RowKind, SequenceView, Subject};
+use shardlab_lab_commit::view::sequence::{RowKind, SequenceView, Subject};
 use shardlab_layout::figure::Figure;
 use shardlab_layout::point::{Point, Rect};
 

@@ -11,8 +11,8 @@
 //! labelled differently from one that never had the decision.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::closeup::evidence::{DecisionCopy, decision_copies};
-use shardlab_lab_commit::inspect::BankNodeView;
+use shardlab_lab_commit::view::closeup::evidence::{DecisionCopy, decision_copies};
+use shardlab_lab_commit::view::inspect::BankNodeView;
 use shardlab_ui::closeup::marks::{highlights_part, machine_buttons};
 
 use super::Scene;

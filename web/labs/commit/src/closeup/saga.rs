@@ -5,9 +5,9 @@
 //! `step 1 done`.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::closeup::{BankDetails, SagaProgress};
-use shardlab_lab_commit::inspect::BankView;
-use shardlab_lab_commit::sequence::{RowKind, SequenceView, Subject, Tone};
+use shardlab_lab_commit::view::closeup::{BankDetails, SagaProgress};
+use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::sequence::{RowKind, SequenceView, Subject, Tone};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;

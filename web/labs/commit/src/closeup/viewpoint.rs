@@ -4,8 +4,8 @@
 //! participant knows only its own steps and the messages that reach it. For example, a lost COMMIT
 //! and a coordinator that never decided look different in the whole diagram, but alike from n2.
 
-use shardlab_lab_commit::inspect::BankView;
-use shardlab_lab_commit::sequence::{Delivery, RowKind, SequenceView};
+use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::sequence::{Delivery, RowKind, SequenceView};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::NodeId;
@@ -33,7 +33,7 @@ fn is_received_by(kind: RowKind, node: NodeId) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use shardlab_lab_commit::sequence::Tone;
+    use shardlab_lab_commit::view::sequence::Tone;
     use wasm_bindgen_test::wasm_bindgen_test;
 
     use super::*;

@@ -1,7 +1,7 @@
 //! Draws a message as an arrow that reaches its receiver or ends in a cross. A message in flight
 //! is a dot on a faint arrow, so that it never seems to have arrived at a lifeline that it passes.
 
-use shardlab_lab_commit::sequence::{Delivery, RowKind, Tone};
+use shardlab_lab_commit::view::sequence::{Delivery, RowKind, Tone};
 use shardlab_layout::figure::{centered, text_width};
 use shardlab_layout::point::Point;
 use shardlab_ui::player::session::NodeId;

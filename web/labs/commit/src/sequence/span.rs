@@ -1,6 +1,6 @@
 //! Decides which rows begin and end the bars along a lifeline.
 
-use shardlab_lab_commit::sequence::{LockChange, RowKind};
+use shardlab_lab_commit::view::sequence::{LockChange, RowKind};
 
 /// A period during which a node holds locks, is down or is paused.
 pub(super) struct Span {

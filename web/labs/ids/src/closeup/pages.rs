@@ -7,7 +7,7 @@
 //! random IDs are scattered, so that consecutive inserts touch different pages.
 
 use leptos::prelude::*;
-use shardlab_lab_ids::view_model::{GeneratorsView, IdView};
+use shardlab_lab_ids::view::view_model::{GeneratorsView, IdView};
 
 use super::issuer_color;
 use crate::{Model, wording};

@@ -6,7 +6,7 @@
 //! ID that may stand directly below its twin.
 
 use leptos::prelude::*;
-use shardlab_lab_ids::view_model::{IdOrder, IdView, START_UNIX_MILLIS};
+use shardlab_lab_ids::view::view_model::{IdOrder, IdView, START_UNIX_MILLIS};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 

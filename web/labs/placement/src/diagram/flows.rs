@@ -6,7 +6,7 @@
 use std::cmp::Reverse;
 
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::{AnalysisView, NamedMove};
+use shardlab_lab_placement::view::view_model::{AnalysisView, NamedMove};
 use shardlab_layout::chord::Chord;
 use shardlab_layout::point::{Point, Size, format_px};
 use shardlab_layout::unit;

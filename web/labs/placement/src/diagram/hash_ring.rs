@@ -10,7 +10,7 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::{self, AnalysisView};
+use shardlab_lab_placement::view::view_model::{self, AnalysisView};
 use shardlab_layout::point::{Circle, Point, Rect, format_px, ring_angle};
 use shardlab_layout::ring::{self, RingSlice};
 use shardlab_layout::ring_layout::RingGeometry;

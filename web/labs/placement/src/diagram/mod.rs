@@ -13,7 +13,7 @@ mod zoom;
 
 use leptos::either::{Either, EitherOf5};
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_lab_placement::view::view_model::AnalysisView;
 use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_layout::ring_layout::RingGeometry;
 use shardlab_layout::{ring, unit};

@@ -5,7 +5,7 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::{AnalysisView, KeyRangeView};
+use shardlab_lab_placement::view::view_model::{AnalysisView, KeyRangeView};
 use shardlab_layout::point::Rect;
 use shardlab_layout::unit;
 

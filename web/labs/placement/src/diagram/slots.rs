@@ -5,7 +5,7 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
-use shardlab_lab_placement::view_model::AnalysisView;
+use shardlab_lab_placement::view::view_model::AnalysisView;
 use shardlab_layout::placement_analysis::cells_path;
 use shardlab_layout::point::Rect;
 use shardlab_layout::unit;

@@ -6,7 +6,7 @@
 
 use leptos::prelude::window;
 use shardlab_base::hash::StableHasher;
-use shardlab_lab_program::view_model::Block;
+use shardlab_lab_program::view::view_model::Block;
 
 fn key(block: &Block) -> String {
     format!("shardlab.draft.{:016x}", StableHasher::of(&(&block.title, &block.source)))

@@ -5,7 +5,7 @@ mod state;
 
 use leptos::prelude::*;
 use shardlab_lab_program::Position;
-use shardlab_lab_program::view_model::ProgramError;
+use shardlab_lab_program::view::view_model::ProgramError;
 use shardlab_ui::export::{download_text, file_stem};
 use shardlab_ui::lab::{CodeLocation, RequestedCodeLocation};
 use shardlab_ui::player::Player;

@@ -6,7 +6,7 @@
 
 use leptos::prelude::*;
 use shardlab_lab_program::Position;
-use shardlab_lab_program::view_model::{self, Block, ProgramError};
+use shardlab_lab_program::view::view_model::{self, Block, ProgramError};
 use shardlab_ui::player::Player;
 
 use super::draft;

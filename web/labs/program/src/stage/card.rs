@@ -1,7 +1,7 @@
 //! The box of one member: its name and faults, its role in Raft, its badge, and as many of its
 //! variables as fit.
 
-use shardlab_lab_program::view_model::MemberView;
+use shardlab_lab_program::view::view_model::MemberView;
 use shardlab_layout::picture::model::{Node, Note, Tone};
 use shardlab_layout::picture::scene::NodeBox;
 use shardlab_layout::picture::shape::{Shape, inset};

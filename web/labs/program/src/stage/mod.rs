@@ -7,7 +7,7 @@ mod card;
 mod scene;
 
 use leptos::prelude::*;
-use shardlab_lab_program::view_model;
+use shardlab_lab_program::view::view_model;
 use shardlab_layout::picture::model::ClusterModel;
 use shardlab_layout::picture::shape::shortened;
 use shardlab_layout::point::{Rect, Size};

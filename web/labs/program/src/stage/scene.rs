@@ -12,8 +12,8 @@
 //! rows then do not fit the height, the picture is scaled down. The cards never shrink while a run
 //! plays, so the picture holds still although the nodes show more or fewer variables.
 
-use shardlab_lab_program::config::ProgramRole as Role;
-use shardlab_lab_program::view_model::MemberView;
+use shardlab_lab_program::system::config::ProgramRole as Role;
+use shardlab_lab_program::view::view_model::MemberView;
 use shardlab_layout::picture::columns::{PILL_HEIGHT, columns, wrap};
 use shardlab_layout::picture::model::Node;
 use shardlab_layout::picture::scene::Scene;

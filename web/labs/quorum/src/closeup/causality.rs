@@ -11,7 +11,7 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_quorum::closeup::{
+use shardlab_lab_quorum::view::closeup::{
     self as model, CausalHistory, CausalOperation, ClearedBy, VersionedValue,
 };
 use shardlab_layout::picture::model::hue_color;

@@ -11,9 +11,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
 use leptos::prelude::*;
-use shardlab_lab_quorum::closeup::{self as model, TreeComparisons, tree_comparisons};
-use shardlab_lab_quorum::replication::MerkleTree;
-use shardlab_lab_quorum::view_model::{MERKLE_LEAVES, MerkleDiffView, key_replicas};
+use shardlab_lab_quorum::system::replication::MerkleTree;
+use shardlab_lab_quorum::view::closeup::{self as model, TreeComparisons, tree_comparisons};
+use shardlab_lab_quorum::view::view_model::{MERKLE_LEAVES, MerkleDiffView, key_replicas};
 use shardlab_layout::picture::model::hue_color;
 use shardlab_layout::point::Point;
 use shardlab_ui::player::session::Session;

@@ -5,7 +5,7 @@
 //! timers are bars on one scale, and a candidate has a *seat* for each voter, which fills when that
 //! vote arrives.
 
-use shardlab_lab_raft::view_model::ReplicaView;
+use shardlab_lab_raft::view::view_model::ReplicaView;
 use shardlab_layout::unit;
 use shardlab_ui::replica_board::{Bar, Board, Card, Tile};
 

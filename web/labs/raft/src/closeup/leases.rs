@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use shardlab_lab_raft::closeup::{GroupCloseup, LeasePeriod};
+use shardlab_lab_raft::view::closeup::{GroupCloseup, LeasePeriod};
 use shardlab_layout::unit;
 use shardlab_ui::player::Target;
 use shardlab_ui::replica_board::{Bar, BoardContext, STORY_START_MICROS, Tile, TimeAxis};

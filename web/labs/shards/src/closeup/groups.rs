@@ -5,7 +5,7 @@
 //! replica shows its own ranges and its own log, so a follower visibly trails its leader.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::closeup::{
+use shardlab_lab_shards::view::closeup::{
     CopyRole, GroupCard, KeyRow, KeyState, LogEntryView, ShardCopy, StoreCloseup,
 };
 use shardlab_layout::unit;

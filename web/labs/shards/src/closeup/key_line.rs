@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_shards::closeup::{RangeView, StoreCloseup};
+use shardlab_lab_shards::view::closeup::{RangeView, StoreCloseup};
 use shardlab_layout::unit;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::closeup::{PictureInput, PictureInputs};

@@ -7,7 +7,7 @@
 //! maps at the cut-over, so there the entry names the source, with the note "moving to".
 
 use leptos::prelude::*;
-use shardlab_lab_shards::closeup::{
+use shardlab_lab_shards::view::closeup::{
     ClientCard, CopyRole, GroupCard, LatestRequest, MapEntry, RequestState, ShardMap, StoreCloseup,
 };
 use shardlab_layout::unit;

@@ -4,7 +4,7 @@
 //! no measurement. Coordinates are percentages of the gap.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::closeup::{Endpoint, StoreCloseup, TravellingMessage};
+use shardlab_lab_shards::view::closeup::{Endpoint, StoreCloseup, TravellingMessage};
 use shardlab_layout::chord::transit_fraction;
 use shardlab_layout::point::Point;
 use shardlab_ui::closeup::marks::highlights_part;

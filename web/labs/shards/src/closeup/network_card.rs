@@ -3,7 +3,9 @@
 //! Both lanes share one time axis, so a tall latency stands directly below the copy that caused it.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::closeup::{CARD_WINDOW, CompletedRequest, NetworkCard, Transmission};
+use shardlab_lab_shards::view::closeup::{
+    CARD_WINDOW, CompletedRequest, NetworkCard, Transmission,
+};
 use shardlab_layout::unit;
 use shardlab_ui::views::display::short_name;
 

@@ -4,7 +4,7 @@
 //! words. [`Style`] carries these choices to the drawing code, and [`remove_hidden`] drops the data
 //! of hidden parts beforehand, so that no message travels to a card that is absent.
 
-use shardlab_lab_shards::closeup::{Endpoint, StoreCloseup};
+use shardlab_lab_shards::view::closeup::{Endpoint, StoreCloseup};
 use shardlab_ui::closeup::CloseupOptions;
 
 /// The words for the parts of the store.

@@ -4,7 +4,7 @@
 //! their cost. The downtime is a bar on a fixed scale, so that successive runs can be compared.
 
 use leptos::prelude::*;
-use shardlab_lab_shards::closeup::{MoveStep, MoveView, StoreCloseup};
+use shardlab_lab_shards::view::closeup::{MoveStep, MoveView, StoreCloseup};
 use shardlab_layout::unit;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;

@@ -8,8 +8,10 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, ShardTraffic, closeup_view, person_color};
-use shardlab_lab_sql::inspect::journal::Journal;
+use shardlab_lab_sql::view::inspect::closeup::{
+    CloseupView, ShardTraffic, closeup_view, person_color,
+};
+use shardlab_lab_sql::view::inspect::journal::Journal;
 use shardlab_layout::unit;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::CloseupOptions;

@@ -9,8 +9,8 @@
 //! when the playhead passes the end of its query.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::SETUP_CLIENT;
-use shardlab_lab_sql::inspect::journal::{Journal, ScriptedStatement};
+use shardlab_lab_sql::view::inspect::closeup::SETUP_CLIENT;
+use shardlab_lab_sql::view::inspect::journal::{Journal, ScriptedStatement};
 use shardlab_layout::unit;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;

@@ -5,8 +5,8 @@
 //! The other cards stand on the client's side, and appear only in runs that need them.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{Answer, CacheCard, CloseupView, Route};
-use shardlab_lab_sql::inspect::{GatewayLeaseView, JobView, VersionView};
+use shardlab_lab_sql::view::inspect::closeup::{Answer, CacheCard, CloseupView, Route};
+use shardlab_lab_sql::view::inspect::{GatewayLeaseView, JobView, VersionView};
 use shardlab_ui::closeup::is_hidden;
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::transient_list::positional_list;

@@ -6,7 +6,7 @@
 //! A grid nests no reactive closure, so its caller redraws it whole when a row or highlight changes.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{ColumnLabel, Grid, GridRow, RowState};
+use shardlab_lab_sql::view::inspect::closeup::{ColumnLabel, Grid, GridRow, RowState};
 use shardlab_ui::player::Target;
 
 use super::{Closeup, indexes, keys, sketch};

@@ -4,7 +4,7 @@
 //! second copy of its row. An entry is therefore drawn as in the index of a book, such as `Ann → 1`.
 //! The view model marks an index by the caption of its grid.
 
-use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid};
 
 const LOCAL_CAPTION: &str = "local index";
 const GLOBAL_CAPTION: &str = "global index";

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, GridRow};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid, GridRow};
 
 use super::grid::hue;
 use super::{Closeup, sketch};

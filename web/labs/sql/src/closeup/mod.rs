@@ -26,7 +26,7 @@ mod splits;
 mod waits;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, closeup_view, person_color};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid, closeup_view, person_color};
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::closeup::{PictureInputs, is_hidden, publish_name_colors};

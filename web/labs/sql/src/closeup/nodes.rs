@@ -4,7 +4,7 @@
 //! its own, which shows its fault and lets the learner choose it as the target of an action.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::NodeView;
+use shardlab_lab_sql::view::inspect::NodeView;
 use shardlab_ui::closeup::marks::node_chip;
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::transient_list::transient_list;

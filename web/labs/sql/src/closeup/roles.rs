@@ -3,7 +3,7 @@
 //! A title must not use a term before the lesson has introduced it. While one shard holds all the
 //! rows, it is therefore called "Database", and becomes "Shard 0" only when the rows are divided.
 
-use shardlab_lab_sql::inspect::closeup::{CloseupView, RowState, ShardCard};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, RowState, ShardCard};
 use shardlab_ui::closeup::{CloseupOptions, is_hidden};
 
 pub(super) fn gateway_title(scenario: &str) -> &str {

@@ -8,7 +8,7 @@
 //! visibly slow.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{Flight, ShardCard};
+use shardlab_lab_sql::view::inspect::closeup::{Flight, ShardCard};
 use shardlab_layout::chord::transit_fraction;
 use shardlab_ui::closeup::is_hidden;
 use shardlab_ui::player::{SelectedItem, Target};

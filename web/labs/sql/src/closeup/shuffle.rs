@@ -5,7 +5,7 @@
 //! reply, and travels only the rest of its arc. Coordinates are percentages of the area of the links.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, ColumnLabel, Flight, GridRow};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, ColumnLabel, Flight, GridRow};
 use shardlab_layout::chord::transit_fraction;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::positional_list;

@@ -7,7 +7,7 @@
 //! starts with all the room that the run will need.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{
+use shardlab_lab_sql::view::inspect::closeup::{
     CloseupView, Grid, RowState, ShardCard, preview, preview_moments,
 };
 use shardlab_ui::closeup::{CloseupOptions, IsAuthoredRun};

@@ -10,7 +10,7 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, ColumnLabel, Grid, ShardCard};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, ColumnLabel, Grid, ShardCard};
 
 use super::grid::hue;
 

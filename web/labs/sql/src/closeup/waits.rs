@@ -5,8 +5,10 @@
 //! bar of the whole query lies below them, and cannot end before the longest one does.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::SETUP_CLIENT;
-use shardlab_lab_sql::inspect::journal::{Exchange, ExchangeKind, Journal, ScriptedStatement};
+use shardlab_lab_sql::view::inspect::closeup::SETUP_CLIENT;
+use shardlab_lab_sql::view::inspect::journal::{
+    Exchange, ExchangeKind, Journal, ScriptedStatement,
+};
 use shardlab_layout::unit;
 use shardlab_ui::closeup::CloseupOptions;
 use shardlab_ui::player::Player;

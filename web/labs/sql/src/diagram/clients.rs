@@ -5,8 +5,8 @@
 //! commits, her bubble still says "Book seat 3".
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::SETUP_CLIENT;
-use shardlab_lab_sql::inspect::journal::{Ending, Exchange, ScriptedStatement};
+use shardlab_lab_sql::view::inspect::closeup::SETUP_CLIENT;
+use shardlab_lab_sql::view::inspect::journal::{Ending, Exchange, ScriptedStatement};
 use shardlab_layout::wording::capitalize;
 
 use super::{Scene, name_color};

@@ -10,9 +10,11 @@
 //! the bars of their waits are those of [the map of two regions](super::regions).
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::CloseupView;
-use shardlab_lab_sql::inspect::journal::{Cells, Exchange, ExchangeKind, Journal, without_row_id};
-use shardlab_lab_sql::inspect::{NodeView, RegionMapView};
+use shardlab_lab_sql::view::inspect::closeup::CloseupView;
+use shardlab_lab_sql::view::inspect::journal::{
+    Cells, Exchange, ExchangeKind, Journal, without_row_id,
+};
+use shardlab_lab_sql::view::inspect::{NodeView, RegionMapView};
 use shardlab_layout::chord::transit_fraction;
 use shardlab_ui::player::Target;
 use shardlab_ui::player::session::{InFlightMessageView, NodeId};

@@ -13,8 +13,10 @@
 //! in an older version.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, GridRow, RowState, SETUP_CLIENT};
-use shardlab_lab_sql::inspect::journal::{Cells, Exchange, ExchangeKind, Journal};
+use shardlab_lab_sql::view::inspect::closeup::{
+    CloseupView, Grid, GridRow, RowState, SETUP_CLIENT,
+};
+use shardlab_lab_sql::view::inspect::journal::{Cells, Exchange, ExchangeKind, Journal};
 use shardlab_ui::closeup::marks::highlights_node;
 use shardlab_ui::player::session::PowerState;
 

@@ -11,8 +11,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, GridRow, RowState};
-use shardlab_lab_sql::inspect::journal::{Cells, ExchangeKind, Journal};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, GridRow, RowState};
+use shardlab_lab_sql::view::inspect::journal::{Cells, ExchangeKind, Journal};
 
 use super::{
     RowStyle, Scene, clients, column_names, describe_state, grids, is_name, row_color,

@@ -26,10 +26,12 @@ mod resharding;
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, RowState, closeup_view, person_color};
-use shardlab_lab_sql::inspect::journal::Journal;
-use shardlab_lab_sql::inspect::{RegionMapView, region_latency};
-use shardlab_lab_sql::view_model::region_map;
+use shardlab_lab_sql::view::inspect::closeup::{
+    CloseupView, Grid, RowState, closeup_view, person_color,
+};
+use shardlab_lab_sql::view::inspect::journal::Journal;
+use shardlab_lab_sql::view::inspect::{RegionMapView, region_latency};
+use shardlab_lab_sql::view::view_model::region_map;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::closeup::{CloseupOptions, publish_message_labels, publish_name_colors};
 use shardlab_ui::player::session::Session;

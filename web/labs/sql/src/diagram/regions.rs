@@ -12,8 +12,8 @@
 use std::cmp::Ordering;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, Grid, GridRow};
-use shardlab_lab_sql::inspect::journal::{Cells, Exchange, Journal};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid, GridRow};
+use shardlab_lab_sql::view::inspect::journal::{Cells, Exchange, Journal};
 use shardlab_layout::wording::capitalize;
 
 use super::clients::{self, Request};

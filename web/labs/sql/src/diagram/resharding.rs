@@ -12,8 +12,8 @@
 //! diagram expects one table whose first column identifies a row, filled by the set-up client.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::closeup::{CloseupView, GridRow, RowState, SETUP_CLIENT};
-use shardlab_lab_sql::inspect::journal::{Cells, ExchangeKind, Journal, without_row_id};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, GridRow, RowState, SETUP_CLIENT};
+use shardlab_lab_sql::view::inspect::journal::{Cells, ExchangeKind, Journal, without_row_id};
 
 use super::{
     Scene, clients, column_names, describe_state, grids, millis, percent, row_color,

@@ -5,7 +5,7 @@
 //! example, if the throughput will peak at 100 requests per second, the axis ends at 120.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::load::{Chart, Line, Point, Quantity};
+use shardlab_lab_sql::view::inspect::load::{Chart, Line, Point, Quantity};
 use shardlab_layout::unit;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;

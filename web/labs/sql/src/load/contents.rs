@@ -5,7 +5,7 @@
 //! shapes. They are hidden from screen readers, and a caption gives their number.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::load::{Bucket, Contents, Expiry, RowResidence, Tile};
+use shardlab_lab_sql::view::inspect::load::{Bucket, Contents, Expiry, RowResidence, Tile};
 use shardlab_layout::unit;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::{Player, Target};

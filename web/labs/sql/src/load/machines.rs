@@ -11,7 +11,7 @@
 
 use super::contents;
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::load::{Bar, Contents, LoadView, Machine, MachineKind, Queue};
+use shardlab_lab_sql::view::inspect::load::{Bar, Contents, LoadView, Machine, MachineKind, Queue};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::{Player, Target};
 use std::collections::BTreeMap;

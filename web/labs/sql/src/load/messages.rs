@@ -8,7 +8,7 @@
 //! `set` therefore appears below the `delete` that has overtaken it.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::load::{Arrow, Conversation, Peer};
+use shardlab_lab_sql::view::inspect::load::{Arrow, Conversation, Peer};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 

@@ -15,8 +15,8 @@ mod machines;
 mod messages;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::load::{Conversation, load_charts, load_view};
-use shardlab_lab_sql::view_model;
+use shardlab_lab_sql::view::inspect::load::{Conversation, load_charts, load_view};
+use shardlab_lab_sql::view::view_model;
 use shardlab_ui::closeup::{is_hidden, publish_message_labels};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;

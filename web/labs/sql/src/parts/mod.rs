@@ -9,8 +9,8 @@ pub(crate) mod form;
 mod options;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::PartView;
 use shardlab_lab_sql::parts::{KINDS, StatusLine};
+use shardlab_lab_sql::view::inspect::PartView;
 use shardlab_layout::wording::readable;
 
 use crate::cluster::Cluster;

@@ -7,8 +7,8 @@
 pub(crate) mod matrix;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::inspect::{RegionMapView, RegionView, RouteView};
-use shardlab_lab_sql::view_model;
+use shardlab_lab_sql::view::inspect::{RegionMapView, RegionView, RouteView};
+use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
 
 use crate::cluster::Cluster;

@@ -5,8 +5,8 @@
 //! contains 7.
 
 use leptos::prelude::*;
-use shardlab_lab_storage::closeup::{EngineCloseup, TreePage};
-use shardlab_lab_storage::inspect::PageState;
+use shardlab_lab_storage::view::closeup::{EngineCloseup, TreePage};
+use shardlab_lab_storage::view::inspect::PageState;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 

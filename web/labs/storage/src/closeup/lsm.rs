@@ -5,7 +5,9 @@
 //! one, and any entry below it is superseded.
 
 use leptos::prelude::*;
-use shardlab_lab_storage::closeup::{EngineCloseup, Lookup, RunPlace, SortedFile, SortedRunView};
+use shardlab_lab_storage::view::closeup::{
+    EngineCloseup, Lookup, RunPlace, SortedFile, SortedRunView,
+};
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 

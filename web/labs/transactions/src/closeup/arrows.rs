@@ -8,11 +8,11 @@
 //! step 1 to step 2, because Ann can have seen the 5 only if she comes before Bob. Had she read his
 //! 0 instead, she would have to come after him, and the arrow would lead from his write to her read.
 
-use shardlab_lab_transactions::explain::witnesses;
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, VersionPosition};
-use shardlab_lab_transactions::message::{StepError, StepResult};
-use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::system::message::{StepError, StepResult};
+use shardlab_lab_transactions::system::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::view::explain::witnesses;
+use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView, VersionPosition};
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 use shardlab_layout::wording::capitalize;
 

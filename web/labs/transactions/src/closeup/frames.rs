@@ -8,8 +8,8 @@
 //! ends at the fourth line, and a colored one that begins at the sixth.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::DatabaseView;
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::view::inspect::DatabaseView;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 

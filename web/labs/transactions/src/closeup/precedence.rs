@@ -9,9 +9,9 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::explain::{Dependency, dependencies};
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::DatabaseView;
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::view::explain::{Dependency, dependencies};
+use shardlab_lab_transactions::view::inspect::DatabaseView;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;

@@ -11,9 +11,9 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
-use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::system::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView};
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;

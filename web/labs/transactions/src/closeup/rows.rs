@@ -10,9 +10,9 @@
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::explain::{LockPlace, SessionLockView};
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, RowVersionView};
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::view::explain::{LockPlace, SessionLockView};
+use shardlab_lab_transactions::view::inspect::{DatabaseView, RowVersionView};
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::{Player, Target};

@@ -8,10 +8,10 @@
 //! the second line of her column, and its result appears on the third, beside his commit.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
-use shardlab_lab_transactions::message::{StepError, StepResult};
-use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::system::message::{StepError, StepResult};
+use shardlab_lab_transactions::system::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView};
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::is_hidden;
 use shardlab_ui::closeup::marks::highlights_part;

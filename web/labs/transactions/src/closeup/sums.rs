@@ -9,7 +9,7 @@
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::inspect::DatabaseView;
+use shardlab_lab_transactions::view::inspect::DatabaseView;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;

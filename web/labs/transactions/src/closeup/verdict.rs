@@ -7,10 +7,10 @@
 //! For example, `ConcurrentUpdate("ann")` in Bob's session becomes "The database aborted Bob's
 //! transaction. It needed a row that Ann had changed in the meantime."
 
-use shardlab_lab_transactions::history::TransactionStatus;
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView};
-use shardlab_lab_transactions::message::{StepError, StepResult};
-use shardlab_lab_transactions::verdict::{AnomalyFinding, Phenomenon};
+use shardlab_lab_transactions::check::history::TransactionStatus;
+use shardlab_lab_transactions::check::verdict::{AnomalyFinding, Phenomenon};
+use shardlab_lab_transactions::system::message::{StepError, StepResult};
+use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView};
 use shardlab_layout::wording::capitalize;
 
 use super::precedence;

@@ -8,8 +8,8 @@
 //! writes x, the arrows lead from step 3 to step 2 and from step 4 to step 1. Each session waits
 //! for the other, which is a deadlock.
 
-use shardlab_lab_transactions::inspect::{DatabaseView, SessionStepView, VersionPosition};
-use shardlab_lab_transactions::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::system::step::{RowPredicate, SessionStep};
+use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView, VersionPosition};
 
 /// A statement's wait for another session's lock, past or present.
 #[derive(Debug, PartialEq, Eq)]

@@ -7,8 +7,8 @@
 //! works, and the others are drawn as locks. Under optimistic control, the bar of aborts grows.
 
 use leptos::prelude::*;
-use shardlab_lab_transactions::contention::{ContentionView, RowContention};
-use shardlab_lab_transactions::inspect::WorkloadCounts;
+use shardlab_lab_transactions::view::contention::{ContentionView, RowContention};
+use shardlab_lab_transactions::view::inspect::WorkloadCounts;
 use shardlab_layout::unit;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;

@@ -2,8 +2,9 @@
 
 use leptos::prelude::*;
 use shardlab_course::{Control, SqlControl};
-use shardlab_lab_sql::statement_view::CompletionStatus;
-use shardlab_lab_sql::{Process, view_model};
+use shardlab_lab_sql::Process;
+use shardlab_lab_sql::view::statement_view::CompletionStatus;
+use shardlab_lab_sql::view::view_model;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::widgets::button::Button;

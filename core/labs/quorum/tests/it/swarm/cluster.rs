@@ -8,11 +8,11 @@
 use std::rc::Rc;
 
 use shardlab_base::{Duration, NodeId, Rng};
-use shardlab_lab_quorum::bugs::Bug;
-use shardlab_lab_quorum::invariants::{QuorumChecker, QuorumInvariant};
-use shardlab_lab_quorum::layout::{Layout, Member};
-use shardlab_lab_quorum::replication::{ConsistencyLevel, NodeLocation};
-use shardlab_lab_quorum::router::{ClientConfig, QuorumRouterConfig};
+use shardlab_lab_quorum::check::invariants::{QuorumChecker, QuorumInvariant};
+use shardlab_lab_quorum::system::bugs::Bug;
+use shardlab_lab_quorum::system::layout::{Layout, Member};
+use shardlab_lab_quorum::system::replication::{ConsistencyLevel, NodeLocation};
+use shardlab_lab_quorum::system::router::{ClientConfig, QuorumRouterConfig};
 use shardlab_lab_quorum::{Config, Process, QuorumEvent, Request, Spec};
 use shardlab_runtime::client::{NodeEvent, Timeouts};
 use shardlab_sim::{
@@ -115,7 +115,7 @@ impl SwarmRun {
         for client in 0..CLIENTS {
             let router_config = QuorumRouterConfig {
                 coordinator_deadline: spec.coordinator_deadline(),
-                levels: shardlab_lab_quorum::replication::DefaultLevels::default(),
+                levels: shardlab_lab_quorum::system::replication::DefaultLevels::default(),
                 layout: layout.clone(),
                 lww: spec.lww,
                 sloppy: spec.sloppy,

@@ -1,7 +1,7 @@
 //! The syntax of steps and of the `database` statement.
 
 use super::*;
-use shardlab_lab_transactions::build::DatabaseCommand;
+use shardlab_lab_transactions::language::build::DatabaseCommand;
 
 #[test]
 fn step_syntax_round_trips() {

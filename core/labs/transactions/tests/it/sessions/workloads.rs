@@ -23,7 +23,7 @@ fn only_unlocked_read_committed_transfers_lose_updates_under_faults() {
             let found: Vec<String> = db
                 .findings
                 .iter()
-                .map(shardlab_lab_transactions::verdict::AnomalyFinding::text)
+                .map(shardlab_lab_transactions::check::verdict::AnomalyFinding::text)
                 .collect();
             let has_drift = db.name == "unlocked" && metric_value(&session, "drift(unlocked)") > 0;
             assert!(db.is_serializable || db.name == "unlocked", "{seed} {found:?}");

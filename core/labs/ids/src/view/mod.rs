@@ -1,0 +1,5 @@
+//! The view models and sentences from which the page and the CLI show a run.
+
+pub mod display;
+pub mod inspect;
+pub mod view_model;

@@ -1,0 +1,542 @@
+//! Serves shard requests: reads under the leader's lease or on a follower, commands through Raft.
+//!
+//! Reads bypass the log, yet a snapshot must never change once it has been read. The danger is a
+//! one-phase commit, whose timestamp the shard chooses. The leader prevents it as TiKV does. It
+//! stamps each command with its floor, and the commit lands above that. A read in turn waits for
+//! the proposed commits whose floors are below its snapshot.
+//!
+//! For example, after a read at timestamp 20, a commit is stamped 20 and so stays invisible to that
+//! snapshot. A read at 25 that arrives before the commit is applied may have to see it, and waits.
+//! A new leader or holder first fetches a fresh timestamp (see `maintenance`).
+//!
+//! A call enters through `on_call`, and `advance` then serves, proposes or rejects it. A call that
+//! has to wait is *parked*, and is advanced again after each applied entry.
+//!
+//! The parent module defines *floor*.
+
+use super::{SqlServer, Token, maintenance};
+use crate::Message;
+use crate::system::bugs::Bug;
+use crate::system::machine::ProcessContext;
+use crate::system::message::{CallId, ShardCall, ShardReply};
+use crate::system::service::{AppliedCall, LogCommand};
+use crate::system::work::Priority;
+use crate::system::work::WorkQueue;
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::rc::Rc;
+use alloc::vec::Vec;
+use shardlab_base::{Duration, NodeId, Time};
+use shardlab_raft::Term;
+use shardlab_raft::host::GroupId;
+use shardlab_sharding::configuration::ShardId;
+use shardlab_sql::shard::{ShardRequest, ShardResponse};
+use shardlab_sql::txn::Timestamp;
+
+/// A parked request is dropped after this many ticks. Its gateway retransmits if it still waits.
+const MAX_PARKED_TICKS: u64 = 20;
+
+/// The number of query results, and of commands, that are remembered for their retransmissions.
+const MAX_RECENT_CALLS: usize = 256;
+/// With more calls than this in progress, a node counts as busy.
+const MAX_UNPAID_CALLS: usize = 8;
+/// Cheaper commands cannot keep a node busy for long, however many it admits at once.
+const MIN_PREPAID_COST: Duration = Duration::micros(500);
+/// Results also expire, since a node that has lost its leadership would never replace them.
+const READ_RETENTION: Duration = Duration::seconds(30);
+
+/// Identifies a call and its retransmissions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct CallKey {
+    gateway: NodeId,
+    id: CallId,
+}
+
+/// A reply and its recipient.
+#[derive(Clone, Debug)]
+struct AddressedReply {
+    gateway: NodeId,
+    reply: Rc<ShardReply>,
+    /// For a read, the time at which its gateway has given up, and the rest of the work is dropped.
+    /// A command has already taken effect, and must be paid for in full.
+    expires_at: Option<Time>,
+}
+
+impl AddressedReply {
+    fn key(&self) -> CallKey {
+        CallKey { gateway: self.gateway, id: self.reply.id }
+    }
+}
+
+/// Something that waits for its CPU time to pass.
+#[derive(Clone, Debug)]
+enum Held {
+    Reply(AddressedReply),
+    /// A command that pays before it is proposed (see `must_prepay`).
+    Call(PendingCall),
+    /// The work of applying another node's proposal, which has no reply.
+    Nothing,
+}
+
+/// A query result that is kept to answer retransmissions.
+#[derive(Clone, Debug)]
+struct RecentRead {
+    key: CallKey,
+    served_at: Time,
+    reply: Rc<ShardReply>,
+}
+
+/// A one-phase commit that has been proposed but not applied. Its timestamp will exceed `floor`.
+#[derive(Clone, Copy, Debug)]
+struct ProposedCommit {
+    shard: ShardId,
+    floor: Timestamp,
+}
+
+/// A shard call that this node has received and not yet answered.
+#[derive(Clone, Debug)]
+pub struct PendingCall {
+    from: NodeId,
+    group: GroupId,
+    call: Rc<ShardCall>,
+    /// The term in which this node accepted the call as leader; `None` for a follower read.
+    term: Option<Term>,
+    /// Whether this node was a follower when the call arrived, for the metrics.
+    is_follower: bool,
+    received_at: Time,
+    /// The request's fixed cost and its `prepaid_rows` have been charged already.
+    is_prepaid: bool,
+    /// `None` until the call's rows have been looked up in a limited memory.
+    pub(super) memory_hit: Option<bool>,
+}
+
+impl PendingCall {
+    /// The rows that a command can pay for in advance: those that it carries, and at least one.
+    fn prepaid_rows(&self) -> u64 {
+        self.call.size.rows.max(1)
+    }
+
+    fn key(&self) -> CallKey {
+        CallKey { gateway: self.from, id: self.call.id }
+    }
+}
+
+/// The shard calls that a storage node is handling.
+#[derive(Clone, Debug)]
+pub(super) struct Requests {
+    /// The highest timestamp that this node has seen.
+    pub(super) floor: Timestamp,
+    /// The calls that are being handled, whose retransmissions are ignored.
+    unanswered: BTreeSet<CallKey>,
+    /// The calls that wait for another log entry, a fresh timestamp or the cold tier.
+    parked: Vec<PendingCall>,
+    /// The latest query results. An overloaded node has retransmissions in its queue, and would
+    /// collapse if it executed them again.
+    recent_reads: VecDeque<RecentRead>,
+    /// The latest commands that were answered. The shard recognizes a copy of one, and so the copy
+    /// must not be charged for rows that it does not touch.
+    recent_commands: VecDeque<CallKey>,
+    /// The one-phase commits in the Raft log, for which reads may have to wait.
+    committing: BTreeMap<CallKey, ProposedCommit>,
+    work: WorkQueue<Held>,
+    time_per_request: Duration,
+}
+
+impl Requests {
+    pub(super) fn new(time_per_request: Duration) -> Self {
+        Self {
+            floor: Timestamp::default(),
+            unanswered: BTreeSet::new(),
+            parked: Vec::new(),
+            recent_reads: VecDeque::new(),
+            recent_commands: VecDeque::new(),
+            committing: BTreeMap::new(),
+            work: WorkQueue::new(),
+            time_per_request,
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.unanswered.len()
+    }
+
+    pub(super) fn expire_reads(&mut self, now: Time) {
+        let kept =
+            self.recent_reads.partition_point(|read| now.since(read.served_at) <= READ_RETENTION);
+        self.recent_reads.truncate(kept);
+    }
+
+    /// Drops the work for a hedged read that another replica has answered.
+    pub(super) fn cancel(&mut self, gateway: NodeId, id: CallId) {
+        let key = CallKey { gateway, id };
+        self.unanswered.remove(&key);
+        self.work.cancel(|held| matches!(held, Held::Reply(reply) if reply.key() == key));
+    }
+
+    /// Continues the work `id`, and sends its reply at the end. Returns a call that has now paid.
+    fn resume_work(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<PendingCall> {
+        let has_expired = |held: &Held| matches!(held, Held::Reply(AddressedReply { expires_at: Some(at), .. }) if ctx.now > *at);
+        if let Some(Held::Reply(expired)) = self.work.remove_if(id, has_expired) {
+            // A copy of the request must not get the result without the work.
+            self.unanswered.remove(&expired.key());
+            self.recent_reads.retain(|read| read.key != expired.key());
+            return None;
+        }
+        match self.work.resume(id, ctx)? {
+            Held::Reply(ready) => self.answer(ready.key(), Message::ShardReply(ready.reply), ctx),
+            Held::Call(pending) => return Some(pending),
+            Held::Nothing => {}
+        }
+        None
+    }
+
+    /// Whether a new command must pay for its CPU time before it enters the log.
+    ///
+    /// A command normally pays after it has been applied, when its rows are known. The CPU is idle
+    /// while the log is written, so an overloaded node would admit its whole queue in that moment,
+    /// and then finish all of those commands too late. Paying first admits them one by one.
+    fn must_prepay(&self, pending: &PendingCall, entry_cost: Duration) -> bool {
+        let call = &pending.call;
+        let cost =
+            self.time_per_request + Duration(pending.prepaid_rows().saturating_mul(entry_cost.0));
+        call.is_new_work
+            && !call.request.is_read()
+            && executes_statement(call)
+            && !pending.is_follower
+            && cost >= MIN_PREPAID_COST
+            && self.unanswered.len() > self.parked.len() + MAX_UNPAID_CALLS
+            && !self.recent_commands.contains(&pending.key())
+    }
+
+    /// Sends a response once the CPU time for its rows has passed.
+    fn respond(
+        &mut self,
+        pending: &PendingCall,
+        response: ShardResponse,
+        rows_scanned: u64,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let reply = Rc::new(ShardReply {
+            id: pending.call.id,
+            group: pending.group,
+            size: response.size(),
+            response,
+            rows_scanned,
+            is_from_follower: pending.is_follower,
+            memory_hit: pending.memory_hit,
+        });
+        let is_read = pending.call.request.is_read();
+        if !is_read && ctx.entry_cost + self.time_per_request > Duration::ZERO {
+            if self.recent_commands.contains(&pending.key()) {
+                return self.answer(pending.key(), Message::ShardReply(reply), ctx);
+            }
+            self.recent_commands.truncate(MAX_RECENT_CALLS - 1);
+            self.recent_commands.push_front(pending.key());
+        }
+        let time_limit = pending.call.time_limit.filter(|_| is_read);
+        let expires_at = time_limit.map(|limit| pending.received_at + limit);
+        let addressed = AddressedReply { gateway: pending.from, reply, expires_at };
+        if matches!(pending.call.request, ShardRequest::Run { .. }) {
+            self.recent_reads.truncate(MAX_RECENT_CALLS - 1);
+            let reply = Rc::clone(&addressed.reply);
+            self.recent_reads.push_front(RecentRead {
+                key: pending.key(),
+                served_at: ctx.now,
+                reply,
+            });
+        }
+        let paid_rows = if pending.is_prepaid { pending.prepaid_rows() } else { 0 };
+        let rows = (pending.call.size.rows + rows_scanned).saturating_sub(paid_rows);
+        let owes_request_time = !pending.is_prepaid && executes_statement(&pending.call);
+        if self.time_per_request > Duration::ZERO && owes_request_time {
+            let id = self.work.hold_request(self.time_per_request, rows, Held::Reply(addressed));
+            self.resume_work(id, ctx);
+            return;
+        }
+        let priority = Priority::low_if(pending.call.context.is_background());
+        if let Some(Held::Reply(ready)) =
+            self.work.charge(rows, priority, Held::Reply(addressed), ctx)
+        {
+            self.answer(pending.key(), Message::ShardReply(ready.reply), ctx);
+        }
+    }
+
+    fn answer(&mut self, key: CallKey, message: Message, ctx: &mut ProcessContext<'_>) {
+        self.unanswered.remove(&key);
+        ctx.send(key.gateway, message);
+    }
+
+    /// Whether a proposed one-phase commit may turn out to be visible to the call's snapshot.
+    fn may_commit_below(&self, call: &ShardCall) -> bool {
+        self.committing
+            .values()
+            .any(|commit| commit.shard == call.shard && commit.floor < call.context.snapshot)
+    }
+}
+
+/// Whether the call reads or writes rows for a client, rather than locking or committing them.
+fn executes_statement(call: &ShardCall) -> bool {
+    match call.request {
+        ShardRequest::Run { .. } => call.context.job.is_none(),
+        ShardRequest::Modify(_) | ShardRequest::Write { .. } => !call.context.is_background(),
+        _ => false,
+    }
+}
+
+/// Accepts a call, unless this node is still handling it or remembers its result.
+pub(super) fn on_call(
+    server: &mut SqlServer,
+    from: NodeId,
+    group: GroupId,
+    call: Rc<ShardCall>,
+    ctx: &mut ProcessContext<'_>,
+) {
+    let term = server.leader_term(group);
+    let pending = PendingCall {
+        from,
+        group,
+        call,
+        term,
+        is_follower: term.is_none(),
+        received_at: ctx.now,
+        is_prepaid: false,
+        memory_hit: None,
+    };
+    let is_new = server.handler.requests.unanswered.insert(pending.key());
+    if !is_new {
+        return on_retransmission(server, &pending, ctx);
+    }
+    // A query that has been answered before gets the same reply without being executed again.
+    let requests = &mut server.handler.requests;
+    let key = pending.key();
+    if let Some(earlier) = requests.recent_reads.iter().find(|earlier| earlier.key == key) {
+        let message = Message::ShardReply(Rc::clone(&earlier.reply));
+        return requests.answer(key, message, ctx);
+    }
+    if requests.must_prepay(&pending, ctx.entry_cost) {
+        let rows = pending.prepaid_rows();
+        let id = requests.work.hold_request(requests.time_per_request, rows, Held::Call(pending));
+        return resume_work(server, id, ctx);
+    }
+    accept(server, pending, ctx);
+}
+
+/// Handles the end of a slice of CPU time.
+pub(super) fn resume_work(server: &mut SqlServer, id: u64, ctx: &mut ProcessContext<'_>) {
+    if let Some(pending) = server.handler.requests.resume_work(id, ctx) {
+        let term = server.leader_term(pending.group);
+        accept(server, PendingCall { term, is_prepaid: true, ..pending }, ctx);
+    }
+}
+
+/// Handles a copy of a call that is still unanswered. The copy is ignored, unless the call waits
+/// for a lock. That wait is answered now, which tells the gateway that the shard is alive.
+fn on_retransmission(server: &mut SqlServer, pending: &PendingCall, ctx: &mut ProcessContext<'_>) {
+    if matches!(pending.call.request, ShardRequest::AwaitLock(_)) {
+        server.handler.requests.parked.retain(|parked| parked.key() != pending.key());
+        serve_read(server, pending, ctx);
+    }
+}
+
+/// Raises the floor for a new call, and advances the call once this node may serve it. A follower
+/// rejects everything but follower reads of closed snapshots.
+fn accept(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContext<'_>) {
+    let (group, call, handler) = (pending.group, &*pending.call, &mut server.handler);
+    let is_lock_wait = matches!(call.request, ShardRequest::AwaitLock(_));
+
+    // Raise the floor before the call is served, so that later commits land above it.
+    let seen = match call.request {
+        ShardRequest::Commit { timestamp, .. } => timestamp,
+        _ => call.context.snapshot,
+    };
+    handler.requests.floor = handler.requests.floor.max(seen);
+
+    // Any replica can serve a closed snapshot. Everything else needs the leader.
+    let ignores_closed = handler.config.has_bug(Bug::UnclosedFollowerReads);
+    let is_closed = server
+        .served_shard(group, call.shard)
+        .is_some_and(|store| ignores_closed || seen <= store.closed_timestamp());
+    // Only the planted bug `ReadAfterHandover` retains groups.
+    let is_retained = server.handler.regional_load.retained_groups.contains(&group);
+    if (call.is_stale_read() && is_closed) || (is_retained && call.request.is_read()) {
+        // Without a term, the call does not depend on this node's leadership.
+        advance(server, PendingCall { term: None, ..pending }, ctx);
+    } else if pending.term.is_none() {
+        reject_as_follower(server, &pending, ctx);
+    } else if call.request.is_read() && !is_lock_wait {
+        // A deposed leader would miss newer commits, so the read waits for confirmation.
+        server.read(group, /* lease */ true, Token::Shard(pending), ctx);
+    } else {
+        // Raft confirms a command by committing it, and a lock wait returns no data.
+        advance(server, pending, ctx);
+    }
+}
+
+/// Returns the call unless it has to wait for the disk.
+fn fetch_rows(
+    server: &mut SqlServer,
+    pending: PendingCall,
+    ctx: &mut ProcessContext<'_>,
+) -> Option<PendingCall> {
+    if pending.memory_hit.is_some() || server.handler.memory.is_none() {
+        return Some(pending);
+    }
+    let call = &pending.call;
+    let store = server.served_shard_mut(pending.group, call.shard);
+    match store.and_then(|store| store.scanned_rows(&call.context, &call.request)) {
+        Some(rows) => server.handler.memory.as_mut()?.fetch(pending, &rows, ctx),
+        None => Some(pending),
+    }
+}
+
+pub(super) fn on_disk_read(server: &mut SqlServer, id: u64, ctx: &mut ProcessContext<'_>) {
+    let Some(pending) = server.handler.memory.as_mut().and_then(|memory| memory.finish_read(id))
+    else {
+        return;
+    };
+    if server.handler.config.has_bug(Bug::ServeAfterDiskRead) && pending.call.request.is_read() {
+        return serve_read(server, &pending, ctx);
+    }
+    advance(server, pending, ctx);
+}
+
+/// Serves, proposes, parks or rejects a call. All conditions are checked again each time, because
+/// leadership and shards can move while the call waits.
+pub(super) fn advance(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContext<'_>) {
+    let Some(pending) = fetch_rows(server, pending, ctx) else { return };
+    let (group, call) = (pending.group, &*pending.call);
+    if pending.term.is_some() && pending.term != server.leader_term(group) {
+        return reject_as_follower(server, &pending, ctx);
+    }
+    let Some(store) = server.served_shard(group, call.shard) else {
+        let holder =
+            server.likely_holder(group, call.shard, None).map(|holder| Rc::new(holder.group));
+        return server.handler.requests.answer(
+            pending.key(),
+            Message::NotServed { id: call.id, holder },
+            ctx,
+        );
+    };
+    let is_read = call.request.is_read();
+    let fetched_at = pending.received_at + server.handler.config.spec.cold_read;
+    if ctx.now < fetched_at && store.reads_cold_tier(&call.request) {
+        // Partitions in the cold tier arrive a fixed time after the call.
+        ctx.set_timer(crate::Timer::ColdRead(pending.received_at), fetched_at.since(ctx.now));
+        server.handler.requests.parked.push(pending);
+    } else if store.must_wait(&call.context, &call.request)
+        || (is_read && server.handler.requests.may_commit_below(call))
+    {
+        // The answer depends on another transaction: one that the store knows of, or a one-phase
+        // commit that is still in the log. Commands follow that commit in the log anyway.
+        server.handler.requests.parked.push(pending);
+    } else if is_read {
+        serve_read(server, &pending, ctx);
+    } else if call.request.commits_in_one_phase()
+        && !maintenance::has_fresh_floor(server, group, call.shard)
+    {
+        // The floor may still be below a snapshot that the shard's previous leader has served.
+        maintenance::request_retention(server, ctx);
+        server.handler.requests.parked.push(pending);
+    } else {
+        propose(server, pending, ctx);
+    }
+}
+
+fn serve_read(server: &mut SqlServer, pending: &PendingCall, ctx: &mut ProcessContext<'_>) {
+    let call = &pending.call;
+    let Some(store) = server.served_shard_mut(pending.group, call.shard) else {
+        return reject_as_follower(server, pending, ctx);
+    };
+    let read = store.read(&call.context, &call.request);
+    server.handler.requests.respond(pending, read.response, read.rows_processed, ctx);
+}
+
+/// Stamps a command with the floor and proposes it. `on_applied` sends the reply.
+fn propose(server: &mut SqlServer, pending: PendingCall, ctx: &mut ProcessContext<'_>) {
+    let (group, call) = (pending.group, Rc::clone(&pending.call));
+    let mut floor = server.handler.requests.floor;
+    if call.request.commits_in_one_phase() {
+        server
+            .handler
+            .requests
+            .committing
+            .insert(pending.key(), ProposedCommit { shard: call.shard, floor });
+    }
+    if server.handler.config.has_bug(Bug::CommitBelowReads) {
+        floor = Timestamp::ZERO;
+    }
+    // This planted bug answers from a copy of the shard, before the entry is even proposed.
+    if server.handler.config.has_bug(Bug::EarlyAck)
+        && let Some(mut copy) = server.served_shard(group, call.shard).cloned()
+    {
+        copy.close(floor);
+        let response = copy.apply(&call.context, &call.request).response;
+        server.handler.requests.respond(&pending, response, /* rows_scanned */ 0, ctx);
+    }
+    server.propose(group, LogCommand::Shard { call, floor }, Token::Shard(pending), ctx);
+}
+
+pub(super) fn reject_as_follower(
+    server: &mut SqlServer,
+    pending: &PendingCall,
+    ctx: &mut ProcessContext<'_>,
+) {
+    let leader = server.remote_leader(pending.group, ctx.id);
+    server.handler.requests.committing.remove(&pending.key());
+    server.handler.requests.answer(
+        pending.key(),
+        Message::NotLeader { id: pending.call.id, leader },
+        ctx,
+    );
+}
+
+/// Handles any applied entry of a data group. `applied` is set if the entry was a shard call that
+/// took effect, and `pending` if this node proposed it.
+pub(super) fn on_applied(
+    server: &mut SqlServer,
+    applied: Option<&AppliedCall>,
+    pending: Option<PendingCall>,
+    ctx: &mut ProcessContext<'_>,
+) {
+    let requests = &mut server.handler.requests;
+    if let Some(pending) = &pending {
+        requests.committing.remove(&pending.key());
+    }
+    match (applied, pending) {
+        (Some(applied), Some(pending)) => requests.respond(
+            &pending,
+            applied.response.clone(),
+            applied.effects.rows_processed,
+            ctx,
+        ),
+        // Another node proposed the entry, so there is CPU time to charge but no reply to send.
+        (Some(applied), None) => {
+            drop(requests.work.charge(
+                applied.effects.rows_processed,
+                Priority::low_if(applied.call.context.is_background()),
+                Held::Nothing,
+                ctx,
+            ));
+        }
+        // The entry had no effect, so a call that this node proposed is tried again.
+        (None, pending) => requests.parked.extend(pending),
+    }
+    retry_parked(server, ctx);
+}
+
+pub(super) fn retry_parked(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
+    for pending in core::mem::take(&mut server.handler.requests.parked) {
+        advance(server, pending, ctx);
+    }
+}
+
+/// Drops the calls that have been parked for too long, and retries the others.
+pub(super) fn expire_parked(server: &mut SqlServer, ctx: &mut ProcessContext<'_>) {
+    let limit = server.handler.config.ticks(MAX_PARKED_TICKS);
+    let requests = &mut server.handler.requests;
+    for expired in
+        requests.parked.extract_if(.., |parked| ctx.now.since(parked.received_at) > limit)
+    {
+        requests.unanswered.remove(&expired.key());
+    }
+    retry_parked(server, ctx);
+}

@@ -1,0 +1,7 @@
+//! The view models and sentences from which the page and the CLI show a run.
+
+pub mod amplification;
+pub mod closeup;
+pub mod display;
+pub mod inspect;
+pub mod view_model;

@@ -1,0 +1,15 @@
+//! The invariants and metrics, which observe a run from outside the simulated system.
+
+pub(crate) mod classify;
+pub mod history;
+pub(crate) mod history_window;
+pub mod in_doubt;
+pub mod invariants;
+pub mod metrics;
+pub mod online_checker;
+pub(crate) mod row_catalog;
+pub(crate) mod serial_order;
+pub(crate) mod undone_writes;
+pub mod verdict;
+pub(crate) mod window;
+pub mod workload_metrics;

@@ -1,0 +1,6 @@
+//! The lab's part of the scenario language: its keywords, their parsing, and the construction of a
+//! cluster.
+
+pub mod build;
+pub mod keywords;
+pub mod spec;
