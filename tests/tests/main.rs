@@ -15,6 +15,7 @@ mod golden;
 mod hermitage;
 mod histories;
 mod isolation_specs;
+mod lab_layout;
 mod late_bugs;
 mod links;
 mod long_runs;

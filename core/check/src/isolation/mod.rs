@@ -13,7 +13,8 @@
 //! order by the database instead, and also handles predicate reads. Both then search the graph
 //! (`cycle`) for each class of cycle (`class`), and `level` maps the anomalies to the violated
 //! levels. Showing that a graph has no cycle takes linear time. The searches for particular cycles
-//! and version orders have work limits, and leave a level undecided if they reach them.
+//! and version orders have work limits, and leave a level undecided if they reach them. A run
+//! that is too long to check at once is checked through a sliding `window`.
 //!
 //! # Terms
 //!
@@ -42,10 +43,12 @@ mod graph;
 mod history;
 mod level;
 mod versions;
+mod window;
 
 pub use exact::{StatementRead, Version, VisibleVersion, check_exact};
 pub use history::{MicroOp, Transaction, TxnHistory, TxnOutcome};
 pub use level::{LEVELS, Level, ViolatedLevels, implied_anomalies, weakest};
+pub use window::{Coverage, Window};
 
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -39,7 +39,7 @@ use alloc::string::String;
 use alloc::{format, rc::Rc, vec, vec::Vec};
 use analysis::{analyze, checker_level, first_violation};
 use core::cell::OnceCell;
-use shardlab_base::{Duration, Time, cow_log::CowLog, number::pluralize};
+use shardlab_base::{Duration, Time, number::pluralize};
 use shardlab_check::isolation::{Level, TxnOutcome};
 use windows::Windows;
 
@@ -112,8 +112,6 @@ pub(super) struct Histories {
     open: BTreeMap<u64, Attempt>,
     /// The latest attempt of each client.
     latest_attempts: BTreeMap<u32, u64>,
-    /// The attempts that have ended and have not been retired, in the order of their ends.
-    ended: CowLog<Attempt>,
     windows: Windows,
     /// See `TrafficChecker::defer_to_windows`.
     pub(super) defers_to_windows: bool,
@@ -189,14 +187,16 @@ impl Histories {
                 self.end(seq, *txn, outcome, effects, cost);
             }
             // No further attempt may come to close the window.
-            TrafficEvent::AuditStarted { is_final: Unhashed(true) } if self.windows.count > 0 => {
+            TrafficEvent::AuditStarted { is_final: Unhashed(true) }
+                if self.windows.ended.has_slid() =>
+            {
                 self.close_window(seq, time, horizon_seq, foreign);
             }
             _ => return,
         }
-        if self.windows.is_due(time) {
+        if self.windows.ended.is_due(time) {
             self.close_window(seq, time, horizon_seq, foreign);
-        } else if !self.defers_to_windows || self.windows.count == 0 {
+        } else if !self.defers_to_windows || !self.windows.ended.has_slid() {
             self.verdict.take();
         }
     }
@@ -206,7 +206,7 @@ impl Histories {
         self.verdict.take();
     }
 
-    /// Moves an attempt to `ended`, unless it has no accesses.
+    /// Moves an attempt to the window, unless it has no accesses.
     fn end(
         &mut self,
         seq: u32,
@@ -295,7 +295,7 @@ impl Histories {
 
     /// Adds what the checks have covered to their findings.
     fn with_coverage(&self, mut verdict: Verdict) -> Verdict {
-        if self.windows.has_retired_attempts {
+        if self.windows.ended.has_retired() {
             verdict.passed = self.describe_windows(verdict.unchecked_reads);
         }
         if verdict.passed.is_empty() {

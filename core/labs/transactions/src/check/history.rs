@@ -2,7 +2,7 @@
 //! defines the terms.
 //!
 //! The engine forgets old versions, and forgets everything in a restart. The history keeps every
-//! transaction, step and version of the sessions until `history_window` cuts it, and they refer to
+//! transaction, step and version of the sessions until `history_cut` cuts it, and they refer to
 //! each other by index. The workload's commits are too many to keep, so they only overwrite the
 //! latest values.
 //!
@@ -18,7 +18,7 @@
 //! meant to change the sum of all rows, and `expected_total` adds those amounts up. If two clients
 //! both increment x from 10 to 11, `expected_total` grows by 2 but `total` only by 1.
 
-use super::history_window::Forgotten;
+use super::history_cut::{Forgotten, StepWindow};
 use crate::system::log::{RowWrite, RowWrites};
 use crate::system::message::{
     DatabaseEvent, NamedVersion, SavepointRollback, StepOutcome, StepResult, UNKNOWN_VERSION,
@@ -137,6 +137,7 @@ pub struct History {
     pub(crate) surviving_commit_count: usize,
     pub(crate) tombstones: Vec<ImplicitTombstone>,
     pub(crate) forgotten: Forgotten,
+    pub(crate) window: StepWindow,
     /// Number of times the database has been opened: at boot, restart or failover.
     pub epoch_count: u32,
     /// The epoch in which events are being recorded. It is less than `epoch_count` if a deposed

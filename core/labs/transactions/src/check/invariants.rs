@@ -8,14 +8,13 @@
 //! prove nothing.
 
 use super::history::{TransactionStatus, TxnRecord};
-use super::history_window::{RETAINED_STEPS, Unchecked};
+use super::history_cut::Unchecked;
 use super::metrics::DatabaseMetrics;
-use super::online_checker::WINDOW_SIZE;
 use super::verdict::{AnomalyFinding, has_conflict};
 use crate::Process;
 use crate::language::keywords::{DURABILITY_INVARIANT, INVARIANTS, STRICT_SERIALIZABLE};
 use alloc::format;
-use alloc::string::String;
+use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 use shardlab_base::number::pluralize;
@@ -111,14 +110,13 @@ fn describe_durability(clusters: &[Observed<'_>]) -> String {
     }
 }
 
-/// What the online checker has covered, if that did not fit into one window.
+/// What the checkers have covered, if some history did not fit into one window.
 fn describe_windows(clusters: &[Observed<'_>]) -> Option<String> {
-    let mut checkers = clusters.iter().map(|observed| &observed.metrics.checker);
-    let count: u64 = checkers.clone().map(|checker| checker.checked_count).sum();
-    let checked = pluralize(count, "transaction");
-    checkers
-        .any(|checker| checker.has_window_moved)
-        .then(|| format!("{checked} checked in a sliding window of up to {WINDOW_SIZE}"))
+    let mut metrics = clusters.iter().map(|observed| observed.metrics);
+    let coverage = metrics.find_map(|metrics| {
+        metrics.history.window.coverage().or(metrics.checker.window.coverage())
+    });
+    coverage.map(|coverage| coverage.to_string())
 }
 
 /// What the isolation checkers have left out, if anything.
@@ -157,16 +155,6 @@ fn describe_unchecked(clusters: &[Observed<'_>]) -> Option<String> {
         parts.push(format!("anomalies involving {transactions} that the window split"));
     }
     (!parts.is_empty()).then(|| format!("not checked: {}", parts.join(", ")))
-}
-
-/// What the check of the sessions has covered, if their history has been cut.
-fn describe_session_windows(clusters: &[Observed<'_>]) -> Option<String> {
-    let mut histories = clusters.iter().map(|observed| &observed.metrics.history);
-    let count: usize =
-        histories.clone().map(|history| history.forgotten.step_count + history.steps.len()).sum();
-    histories
-        .any(|history| history.forgotten.step_count > 0)
-        .then(|| format!("{count} steps checked in a sliding window of at least {RETAINED_STEPS}"))
 }
 
 impl Invariant<Process> for DatabaseInvariant {
@@ -223,7 +211,6 @@ impl Invariant<Process> for DatabaseInvariant {
         }
         if clusters.iter().all(|observed| self.holds(*observed)) {
             descriptions.extend(describe_windows(clusters));
-            descriptions.extend(describe_session_windows(clusters));
             descriptions.extend(describe_unchecked(clusters));
         }
         descriptions.join("; ")

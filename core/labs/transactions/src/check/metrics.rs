@@ -12,7 +12,7 @@
 //! a session has seen them.
 
 use super::history::History;
-use super::history_window::SessionSummary;
+use super::history_cut::SessionSummary;
 use super::in_doubt::InDoubtCommits;
 use super::online_checker::OnlineChecker;
 use super::verdict::{IsolationVerdict, check_history, depends_on_open_transaction};

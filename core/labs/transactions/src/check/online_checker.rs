@@ -11,37 +11,33 @@
 //! does not fit, or that takes part in a dirty read, is a *suspect*. Only a suspect triggers the
 //! second stage, an exact check of the transactions that its cycle could contain.
 //!
-//! Two limits bound the work: the checker retains a window of `WINDOW_SIZE` transactions, and
+//! Two limits bound the work: the checker retains only a sliding [`Window`] of transactions, and
 //! examines `CHECK_BUDGET` in each `BUDGET_PERIOD`. If either keeps it from clearing a suspect, the
 //! levels that the suspect could have violated are untested, but the checker goes on. It forgets
 //! the versions that were replaced before the window, unless an open transaction may need them.
 //!
 //! For example, two clients read x = 10 and both write 11. The first fits at the end of the order.
 //! The second must both precede and follow it, so the transactions since the first are checked
-//! exactly (`window`), which finds the lost update.
+//! exactly (`exact_check`), which finds the lost update.
 //!
 //! The checker relies on a row's newer versions having greater IDs, and keeps one finding for each
 //! phenomenon. A read also depends on the rows that it did not find, which `row_catalog` supplies,
 //! so phantoms are found too.
 
+use super::exact_check::{WorkloadTxn, check_window};
 use super::row_catalog::{BEFORE_INSERT, RowCatalog};
 use super::serial_order::{SerialOrder, Suspect, Suspicion};
 use super::verdict::{AnomalyFinding, IsolationVerdict};
-use super::window::{WorkloadTxn, check_window};
 use crate::system::message::{AccessLog, DatabaseEvent, EndedTxn};
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Time};
-use shardlab_check::isolation::Level;
+use shardlab_check::isolation::{Level, Window};
 use shardlab_isolation::{AccessKind, TransactionId, VersionId, VersionRef};
 
-/// The number of finished transactions that are retained for exact checks.
-pub(crate) const WINDOW_SIZE: usize = 2_048;
-/// Older transactions leave the window, so that it stops growing under a slow workload too.
-const WINDOW_AGE: Duration = Duration::seconds(120);
 /// An open transaction holds back pruning until this many others have finished.
-const MAX_PRUNING_LAG: u64 = 32 * WINDOW_SIZE as u64;
+const MAX_PRUNING_LAG: u64 = 65_536;
 /// The number of transactions that exact checks may examine in one `BUDGET_PERIOD`.
 const CHECK_BUDGET: u64 = 512_000;
 const BUDGET_PERIOD: Duration = Duration::seconds(30);
@@ -59,17 +55,11 @@ pub struct OnlineChecker {
     dirty_reads: BTreeMap<VersionId, u64>,
     open_txns: BTreeMap<TransactionId, WorkloadTxn>,
     /// The latest finished transactions, of which the last has the number `finished_count`.
-    window: VecDeque<Rc<WorkloadTxn>>,
+    pub(crate) window: Window<Rc<WorkloadTxn>>,
     finished_count: u64,
     /// The part of `CHECK_BUDGET` that is used up.
     examined_count: u64,
     budget_renewed_at: Time,
-    /// The number of transactions that have left the window since the last pruning.
-    evicted_count: usize,
-    /// Whether any transaction has left the window.
-    pub(crate) has_window_moved: bool,
-    /// The number of finished transactions in all epochs.
-    pub(crate) checked_count: u64,
     /// The gravest reason for which a suspect could not be examined.
     unexamined: Option<Suspicion>,
     /// Some suspect was examined only as far back as its direct successors.
@@ -184,41 +174,30 @@ impl OnlineChecker {
         let mut found_new = false;
         for EndedTxn { id, is_committed } in &access_log.ended {
             self.finished_count += 1;
-            self.checked_count += 1;
             let mut txn = self.open_txns.remove(id).unwrap_or_default();
             txn.is_committed = *is_committed;
-            txn.finished_at = now;
             if txn.is_committed && self.has_read_pruned_version(&txn) {
                 // Nothing is known about that version, not even whether it was committed.
                 self.unexamined = self.unexamined.max(Some(Suspicion::DirtyRead));
                 txn.accesses.retain(|access| !matches!(access, AccessKind::Read(..)));
             }
             let suspect = self.place(&txn);
-            self.window.push_back(Rc::new(txn));
-            self.move_window(now);
+            let accesses = txn.accesses.len();
+            self.window.push(Rc::new(txn), self.finished_count, accesses);
             if let Some(suspect) = suspect {
                 found_new |= self.examine(suspect);
             }
         }
-        // Pruning scans the window, so it waits until half of that has been replaced.
-        if self.evicted_count > self.window.len() / 2 {
+        if self.window.is_due(now) {
+            let open_since = self.open_txns.values().map(|txn| txn.began_after);
+            self.window.slide(now, |start| open_since.fold(start, u64::min), |_| {});
             self.prune();
         }
         found_new
     }
 
-    fn move_window(&mut self, now: Time) {
-        while self.window.len() > WINDOW_SIZE
-            || self.window.front().is_some_and(|txn| now.since(txn.finished_at) > WINDOW_AGE)
-        {
-            self.window.pop_front();
-            self.evicted_count += 1;
-            self.has_window_moved = true;
-        }
-    }
-
     fn has_read_pruned_version(&self, txn: &WorkloadTxn) -> bool {
-        if !self.has_window_moved {
+        if !self.window.has_retired() {
             return false;
         }
         let mut missing = txn.reads().flat_map(|read| self.catalog.missing_rows(read));
@@ -233,7 +212,6 @@ impl OnlineChecker {
     /// Forgets the versions that were replaced before the window and all open transactions began.
     /// The engine's own watermark plays no part, because it may be wrong.
     fn prune(&mut self) {
-        self.evicted_count = 0;
         let before_window = self.finished_count - self.window.len() as u64;
         let open_since = self.open_txns.values().map(|txn| txn.began_after);
         let horizon = open_since
@@ -340,8 +318,7 @@ impl OnlineChecker {
 
     /// Checks the last `count` transactions. Returns true on a new anomaly or violated level.
     fn check_latest(&mut self, count: usize) -> bool {
-        let latest: Vec<&WorkloadTxn> =
-            self.window.range(self.window.len() - count..).map(|txn| &**txn).collect();
+        let latest: Vec<&WorkloadTxn> = self.window.latest(count).map(|txn| &**txn).collect();
         let verdict = check_window(&latest, &self.catalog);
         if verdict.hit_work_limit {
             self.unexamined = self.unexamined.max(Some(Suspicion::StaleRead));
@@ -371,7 +348,7 @@ mod tests {
     use crate::system::message::WrittenVersion;
     use shardlab_isolation::{Access, Filter, Statement};
 
-    const LATEST: VersionId = 4 * WINDOW_SIZE as VersionId;
+    const LATEST: VersionId = 50_000;
 
     /// Commits a transaction that reads one version of the only row and writes another.
     fn update(checker: &mut OnlineChecker, now: Time, read: VersionId, written: VersionId) -> bool {

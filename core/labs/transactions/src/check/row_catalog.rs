@@ -7,7 +7,7 @@
 //! The engine's log lists the tombstones of deleted rows, so a row that it omits was either not
 //! inserted yet, or is one of the initial rows and has wrongly vanished.
 
-use super::window::LoggedRead;
+use super::exact_check::LoggedRead;
 use crate::system::message::WrittenVersion;
 use alloc::collections::BTreeSet;
 use alloc::format;

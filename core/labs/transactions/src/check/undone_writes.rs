@@ -19,8 +19,8 @@
 //! `step_uses_values` for the `History` of scripted sessions, and `read_uses_values` for the
 //! engine's access log.
 
+use super::exact_check::{LoggedRead, WorkloadTxn};
 use super::history::{History, StepRecord};
-use super::window::{LoggedRead, WorkloadTxn};
 use crate::system::step::{RowPredicate, SessionStep};
 use alloc::vec::Vec;
 use shardlab_isolation::{Assignment, Filter, Statement, VersionId, VersionRef};

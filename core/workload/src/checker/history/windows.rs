@@ -1,10 +1,7 @@
-//! Checks a history of any length in bounded memory, with short pauses.
+//! Checks a history of any length, through the sliding [`Window`] of `shardlab_check`.
 //!
-//! Every few seconds a *window* closes: all attempts in memory are checked, and those that the
-//! previous window has checked too are *retired* to the `summary`. For example, the window that
-//! closes at 40 s has the attempts since 30 s, and the next one those since 35 s. An attempt stays
-//! longer if an open one overlaps it, but only while the window is small, so that a request that
-//! hangs cannot make it grow.
+//! Before each slide, the window is *closed*: all its attempts are checked together with the
+//! retired writes that they may have read, which the `summary` remembers.
 //!
 //! An isolation anomaly appears as a cycle of dependencies between transactions. A window misses a
 //! cycle that passes through the reads of a retired attempt. It still finds a stale read of any
@@ -15,30 +12,18 @@ use super::summary::{RowId, Summary, VersionStatus};
 use super::{Attempt, ForeignWrites, Histories, Phase, Tally, Verdict, Violation};
 use crate::{Access, Isolation};
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::string::ToString;
 use alloc::{format, rc::Rc, string::String, vec, vec::Vec};
-use shardlab_base::{Duration, Time, number::pluralize};
-use shardlab_check::isolation::TxnOutcome;
-
-/// A window closes after this time or this many new accesses, whichever comes first.
-const WINDOW_TIME: Duration = Duration::seconds(5);
-const WINDOW_ACCESSES: usize = 8_000;
-/// The first window is larger, so that a short run is checked once and as a whole.
-const FIRST_WINDOW_TIME: Duration = Duration::seconds(20);
-const FIRST_WINDOW_ACCESSES: usize = 50_000;
-/// The most accesses that a window passes on to the next one.
-const MAX_OVERLAP_ACCESSES: usize = 2 * WINDOW_ACCESSES;
+use shardlab_base::{Time, number::pluralize};
+use shardlab_check::isolation::{TxnOutcome, Window};
 
 /// The results of the closed windows.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Windows {
-    pub(super) count: u64,
-    pub(super) has_retired_attempts: bool,
-    /// The time at which the last window closed.
-    closed_at: Time,
+    /// The attempts that have ended and have not been retired.
+    pub(super) ended: Window<Attempt>,
     /// The event at which the last window closed.
     closed_seq: u32,
-    /// The row accesses recorded since the last window closed.
-    new_accesses: usize,
     /// No retired attempt ended after this event.
     retired_seq: u32,
     summary: Summary,
@@ -47,16 +32,6 @@ pub(super) struct Windows {
     tallies: BTreeMap<Phase, Tally>,
     /// The latest end of any recorded attempt. One that began before it has overlapped another.
     last_end_seq: u32,
-}
-
-impl Windows {
-    pub(super) fn is_due(&self, now: Time) -> bool {
-        let (time, accesses) = match self.count {
-            0 => (FIRST_WINDOW_TIME, FIRST_WINDOW_ACCESSES),
-            _ => (WINDOW_TIME, WINDOW_ACCESSES),
-        };
-        now.since(self.closed_at) >= time || self.new_accesses >= accesses
-    }
 }
 
 impl Histories {
@@ -75,8 +50,8 @@ impl Histories {
             tally.exemptions.count(attempt.freshness);
         }
         windows.last_end_seq = windows.last_end_seq.max(attempt.last_seq());
-        windows.new_accesses += attempt.effects.accesses.len();
-        self.ended.push(attempt);
+        let (end, accesses) = (attempt.last_seq(), attempt.effects.accesses.len());
+        windows.ended.push(attempt, end.into(), accesses);
     }
 
     /// Checks the window that ends at event `seq`, and retires the attempts that the next one does
@@ -89,35 +64,22 @@ impl Histories {
         horizon_seq: u32,
         foreign: &ForeignWrites,
     ) {
-        self.windows.count += 1;
-        self.windows.new_accesses = 0;
         let findings = self.check_window(foreign);
-        self.verdict = self.with_coverage(findings.clone()).into();
-        self.windows.findings = Verdict { passed: Vec::new(), ..findings };
         let open_since =
             self.open.values().map(|attempt| attempt.horizon_seq).fold(horizon_seq, u32::min);
-        self.retire_before(open_since.min(self.windows.closed_seq));
-        self.windows.closed_at = now;
+        let Windows { ended, summary, retired_seq, .. } = &mut self.windows;
+        ended.slide(
+            now,
+            |start| start.min(open_since.into()),
+            |attempt| {
+                let dataset = self.phases.get(attempt.phase).map_or("", |phase| phase.dataset);
+                summary.retire(dataset, attempt);
+                *retired_seq = attempt.last_seq().max(*retired_seq);
+            },
+        );
         self.windows.closed_seq = seq;
-    }
-
-    /// Retires the attempts that ended before `seq`, and further ones if too many would remain.
-    fn retire_before(&mut self, seq: u32) {
-        let mut accesses: usize =
-            self.ended.iter_from(0).map(|attempt| attempt.effects.accesses.len()).sum();
-        let mut count = 0;
-        for attempt in self.ended.iter_from(0) {
-            if attempt.last_seq() >= seq && accesses <= MAX_OVERLAP_ACCESSES {
-                break;
-            }
-            let dataset = self.dataset_of(attempt);
-            self.windows.summary.retire(dataset, attempt);
-            self.windows.retired_seq = self.windows.retired_seq.max(attempt.last_seq());
-            accesses -= attempt.effects.accesses.len();
-            count += 1;
-        }
-        self.windows.has_retired_attempts |= count > 0;
-        self.ended.drop_front(count);
+        self.verdict = self.with_coverage(findings.clone()).into();
+        self.windows.findings = Verdict { passed: Vec::new(), ..findings };
     }
 
     /// The findings of the closed windows together with those of the open one.
@@ -127,8 +89,8 @@ impl Histories {
             return verdict;
         }
         let mut attempts: Vec<Attempt> =
-            self.ended.iter_from(0).chain(self.open.values()).cloned().collect();
-        if self.windows.has_retired_attempts {
+            self.windows.ended.iter().chain(self.open.values()).cloned().collect();
+        if self.windows.ended.has_retired() {
             let members: BTreeSet<u64> = attempts.iter().map(|attempt| attempt.txn).collect();
             let mut rows = BTreeSet::new();
             for attempt in &attempts {
@@ -145,7 +107,7 @@ impl Histories {
         // A phase that is checked on its own (see `projection`) needs to know which outcomes the
         // clients never learned, so those must not be turned into commits.
         let has_projection = self.phases.iter().any(|phase| self.is_above_weakest_level(phase));
-        if self.windows.count > 0 && !has_projection {
+        if self.windows.ended.has_slid() && !has_projection {
             confirm_observed_commits(&mut attempts);
         }
         self.check_attempts(&attempts, foreign, &mut verdict);
@@ -203,12 +165,7 @@ impl Histories {
         if clauses.is_empty() {
             return clauses;
         }
-        let count = self.windows.count + u64::from(self.windows.new_accesses > 0);
-        let windows = pluralize(count, "overlapping window");
-        clauses.push(format!(
-            "checked in {windows}, which can miss an anomaly that spans more than {WINDOW_TIME} \
-             or {WINDOW_ACCESSES} row accesses"
-        ));
+        clauses.extend(self.windows.ended.coverage().map(|coverage| coverage.to_string()));
         if unchecked_reads > 0 {
             let reads = pluralize(unchecked_reads, "read");
             clauses.push(format!("not checked: {reads} of versions older than the window"));

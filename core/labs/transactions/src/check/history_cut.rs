@@ -1,7 +1,7 @@
 //! Bounds the history of sessions whose steps repeat for ever. The crate root defines the terms.
 //!
 //! The isolation checker looks for cycles of dependencies between transactions, so dropping
-//! arbitrary old transactions could hide an anomaly. The history is therefore *cut* at a step that
+//! arbitrary old transactions could hide an anomaly. When its [`Window`] slides, the history is therefore *cut* at a step that
 //! no transaction spans. If later transactions read nothing older than the rows at the cut, all
 //! dependencies across it point forward, so no cycle crosses it. Those rows become the initial
 //! versions, and only a summary remains of the earlier steps.
@@ -21,15 +21,13 @@ use crate::system::step::{RowPredicate, SessionStep};
 use alloc::collections::BTreeMap;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, Time};
+use shardlab_base::Time;
+use shardlab_check::isolation::Window;
 use shardlab_isolation::{SKIPPED_VERSION, VersionId, WaitPolicy};
 
-/// A shorter run keeps its whole history.
-const FIRST_CUT_AT: Time = Time(Duration::seconds(30).0);
-/// A cut leaves at least this many steps, and is due once there are twice as many.
-pub(crate) const RETAINED_STEPS: usize = 128;
-/// A history of this many steps is cut even if that splits transactions.
-const MAX_STEPS: usize = 1_024;
+/// The absolute numbers of the steps that are retained, each of which counts as one row access. The
+/// sessions' history is checked anew after every transaction, so its window is a small one.
+pub(crate) type StepWindow = Window<u64, 256>;
 
 /// The metrics of one session.
 #[derive(Clone, Debug, Default)]
@@ -185,10 +183,7 @@ impl History {
     /// Cuts the history if that is due and possible, and returns whether it did. `verdict` must
     /// cover all transactions that have ended.
     pub(crate) fn slide_window(&mut self, now: Time, verdict: &IsolationVerdict) -> bool {
-        if now < FIRST_CUT_AT || self.steps.len() < 2 * RETAINED_STEPS {
-            return false;
-        }
-        let Some(cut) = self.latest_cut() else { return false };
+        let Some(cut) = self.next_cut(now) else { return false };
         let has_conflict = has_conflict(self);
         self.drop_versions(&cut);
         let prefix = self.take_prefix(&cut);
@@ -232,9 +227,16 @@ impl History {
         Self::of_prefix(transactions, steps, forgotten)
     }
 
-    /// The latest cut that leaves at least `RETAINED_STEPS`. It splits transactions only if
-    /// `MAX_STEPS` would remain otherwise.
-    fn latest_cut(&self) -> Option<Cut> {
+    /// Slides the window if that is due, and returns the cut behind the steps that it retires.
+    fn next_cut(&mut self, now: Time) -> Option<Cut> {
+        let first_step = self.forgotten.step_count as u64;
+        let first_new = self.window.latest(1).next().map_or(first_step, |last| last + 1);
+        for step in first_new..first_step + self.steps.len() as u64 {
+            self.window.push(step, step, /* accesses */ 1);
+        }
+        if !self.window.is_due(now) {
+            return None;
+        }
         let mut last_steps: Vec<u32> =
             self.transactions.iter().map(|txn| txn.end_step.unwrap_or(u32::MAX)).collect();
         // A session may go on sending steps to a transaction that has been aborted.
@@ -245,16 +247,17 @@ impl History {
         }
         // Move the cut back to the start of each transaction that spans it. It may then split one
         // that began earlier, so the transactions are visited from the latest to the earliest.
-        let latest = (self.steps.len() - RETAINED_STEPS) as u32;
-        let mut steps = latest;
-        for (txn, &last_step) in self.transactions.iter().zip(&last_steps).rev() {
-            if last_step >= steps {
-                steps = steps.min(txn.start_step);
+        let unsplit_start = |start: u64| {
+            let mut steps = start.saturating_sub(first_step) as u32;
+            for (txn, &last_step) in self.transactions.iter().zip(&last_steps).rev() {
+                if last_step >= steps {
+                    steps = steps.min(txn.start_step);
+                }
             }
-        }
-        if self.steps.len() - steps as usize >= MAX_STEPS {
-            steps = latest;
-        }
+            first_step + u64::from(steps)
+        };
+        let mut steps = 0;
+        self.window.slide(now, unsplit_start, |step| steps = (step + 1 - first_step) as u32);
         let transactions = self.transactions.partition_point(|txn| txn.start_step < steps) as u32;
         let split = (0..transactions).filter(|txn| last_steps[*txn as usize] >= steps).collect();
         (steps > 0).then_some(Cut { steps, transactions, split })

@@ -23,7 +23,6 @@ use super::verdict::IsolationVerdict;
 use alloc::collections::BTreeMap;
 use alloc::string::ToString;
 use alloc::vec::Vec;
-use shardlab_base::Time;
 use shardlab_check::isolation::{
     StatementRead, Transaction, TxnHistory, TxnOutcome, Version, VisibleVersion, check_exact,
 };
@@ -39,7 +38,6 @@ pub(crate) struct WorkloadTxn {
     pub(crate) accesses: Vec<AccessKind>,
     /// The number of transactions that had finished before its first access.
     pub(crate) began_after: u64,
-    pub(crate) finished_at: Time,
 }
 
 /// One statement's read.
