@@ -85,7 +85,8 @@ fn long_reader(level: &str, clients: u32) -> String {
 fn long_transaction_is_checked_or_reported_as_untested() {
     for (level, clients, expected) in [
         ("read-committed", 4, Outcome::Failed),
-        ("read-committed", 32, Outcome::Untested),
+        ("read-committed", 32, Outcome::Failed),
+        ("read-committed", 400, Outcome::Untested),
         ("repeatable-read", 32, Outcome::Held),
     ] {
         let verdict = verdict_on(LABS, "consistent-view", &long_reader(level, clients));

@@ -37,7 +37,7 @@ fn verdict_states_its_coverage() {
         format!("{FAST_HARDWARE}\ndatabase serializable, 20 rows, 4 clients transfer\nend 3s");
     let verdict = verdict_on(LABS, "serializable", &scenario);
     assert_eq!(verdict.outcome(), Outcome::Held, "{}", verdict.reason);
-    assert!(format!("{verdict:?}").contains("checked in a sliding window"), "{verdict:?}");
+    assert!(format!("{verdict:?}").contains("overlapping windows"), "{verdict:?}");
 }
 
 #[test]
@@ -70,7 +70,7 @@ fn window_slides_past_open_transactions() {
         expect lock-waits(t2) = 1\nexpect last-read(t0.x) = 10\nexpect last-read(t3.y) = 21";
     let session = run_to_end(LABS, repeating);
     assert_holds(&session);
-    assert!(view_model::database(&session, 0).unwrap().steps.len() <= 256);
+    assert!(view_model::database(&session, 0).unwrap().steps.len() <= 3 * 256);
     let verdict = format!("{:?}", session.verdicts().remove(0));
     assert!(verdict.contains("3 transactions that the window split"), "{verdict}");
 
