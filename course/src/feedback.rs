@@ -5,13 +5,14 @@
 //! nothing of the task's story, so a goal can replace it with a `report` of its own, such as
 //! "54 fans were served."
 
-use shardlab_base::number::{DisplayUnit, Number};
+use shardlab_base::number::{Amount, Number};
+use shardlab_base::text::metric::fill_amount;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::scenario::keywords::{find_invariant, find_metric};
 use shardlab_runtime::scenario::{
     Assertion, Comparison, Expectation, Expected, TemporalQuantifier,
 };
-use shardlab_runtime::session::{Outcome, Session, Verdict};
+use shardlab_runtime::session::{Outcome, Session, Verdict, VerdictBasis};
 
 use crate::grade::is_met;
 
@@ -27,10 +28,10 @@ pub(crate) struct CheckedGoal<'a> {
 impl CheckedGoal<'_> {
     /// The sentence for the learner, which is empty if a measurement would tell them nothing.
     pub(crate) fn feedback(&self, labs: Registry) -> String {
-        let measured = &self.verdict.measured;
-        let has_no_value = measured.contains("undefined") || measured.starts_with("no samples");
         // The author's `failure` says why an attack failed. That the invariant held adds only jargon.
         let is_invariant = matches!(self.expectation.assertion, Assertion::Invariant(..));
+        let has_no_value = self.verdict.basis == VerdictBasis::UnknownName
+            || (!is_invariant && self.verdict.operands.values.is_empty());
         let is_failed_attack = is_invariant && self.expectation.negated && !is_met(self.verdict);
         if self.report == Some("") || has_no_value || is_failed_attack {
             String::new()
@@ -48,7 +49,8 @@ impl CheckedGoal<'_> {
         // A goal such as `not linearizable` is met by a violation.
         let has_held = is_met(self.verdict) != self.expectation.negated;
         let template = if has_held { invariant.held } else { invariant.violated };
-        Some(fill_sentence(template, "the run", &self.verdict.measured))
+        let finding = Amount { number: None, text: self.verdict.measured.clone() };
+        Some(fill_sentence(template, "the run", &finding))
     }
 
     fn describe_metric(&self, labs: Registry) -> Option<String> {
@@ -61,26 +63,20 @@ impl CheckedGoal<'_> {
         if definition.is_query_result || repeats_goal || matches!(expected, Expected::Metric(_)) {
             return None;
         }
-        // A remark may follow the value.
-        let value = match definition.unit {
-            DisplayUnit::Count | DisplayUnit::Ratio => {
-                self.verdict.measured.split([';', ' ']).next()
-            }
-            _ => self.verdict.measured.split(';').next(),
-        }?;
+        let value = self.verdict.operands.values.first()?;
         let source = self.session.metric_source(self.session.timeline().frontier());
         let final_value = source.evaluate(metric);
 
         // A report may be written with its full stop, which `fill_sentence` would repeat.
         let report = self.report.map(|report| report.trim_end_matches('.'));
-        let mut template = report.unwrap_or(definition.sentence_for(value)).to_owned();
+        let mut template = report.unwrap_or(definition.sentence_for(value.number?)).to_owned();
         if template.contains("{margin}") {
             let margin = margin_below(expected, final_value?)?;
             template = template.replace("{margin}", &margin.format());
         }
         // The verdict of a missed `always` goal holds the value at the first violation.
         let is_always = self.expectation.quantifier == TemporalQuantifier::Always;
-        let changed_later = final_value.is_some_and(|number| number.format() != value);
+        let changed_later = final_value.is_some_and(|number| number.format() != value.text);
         if is_always && !is_met(self.verdict) && changed_later {
             template.push_str(" when the goal was first missed");
         }
@@ -97,21 +93,12 @@ fn margin_below(bound: &Expected, value: Number) -> Option<Number> {
 
 /// Fills in a template, so that `{subject} lost {count} key[s]` becomes "Lost 2 keys."
 /// A leading subject is left out, because the goal names it in the learner's terms.
-fn fill_sentence(template: &str, subject: &str, value: &str) -> String {
-    let (mut inflected, mut rest) = (String::new(), template.trim_start_matches("{subject} "));
-    while let Some((before, tail)) = rest.split_once('[')
-        && let Some((forms, after)) = tail.split_once(']')
-    {
-        let (singular, plural) = forms.split_once('|').unwrap_or(("", forms));
-        inflected.extend([before, if value == "1" { singular } else { plural }]);
-        rest = after;
-    }
-    inflected.extend([rest, "."]);
-    let mut sentence = inflected
+fn fill_sentence(template: &str, subject: &str, value: &Amount) -> String {
+    let template = template
+        .trim_start_matches("{subject} ")
         .replace("{subject}", subject)
-        .replace("{row}", subject.rsplit('.').next().unwrap_or(subject))
-        .replace("{count}", if value == "0" { "no" } else { value })
-        .replace("{value}", value);
+        .replace("{row}", subject.rsplit('.').next().unwrap_or(subject));
+    let mut sentence = fill_amount(&template, value) + ".";
     if let Some(initial) = sentence.get_mut(..1) {
         initial.make_ascii_uppercase();
     }
@@ -123,12 +110,10 @@ mod tests {
     use super::{Expected, Number, fill_sentence, margin_below};
 
     #[test]
-    fn sentence_agrees_with_its_number() {
-        assert_eq!(fill_sentence("{subject} lost {count} key[s]", "a", "0"), "Lost no keys.");
-        assert_eq!(
-            fill_sentence("{count} [hit was|hits were] stale", "a", "1"),
-            "1 hit was stale."
-        );
+    fn sentence_leaves_out_its_leading_subject() {
+        let sentence =
+            fill_sentence("{subject} lost {count} key[s]", "a", &Number::count(0).into());
+        assert_eq!(sentence, "Lost no keys.");
     }
 
     #[test]

@@ -156,7 +156,7 @@ impl Trial {
 
 /// States the violated invariant by its description, since a learner does not know its keyword.
 fn describe_violation(labs: Registry, verdict: &Verdict) -> String {
-    let invariant = verdict.text.split([' ', '(']).find_map(|word| find_invariant(labs, word));
+    let invariant = find_invariant(labs, &verdict.operands.keyword);
     let description = invariant.map_or(verdict.text.as_str(), |invariant| invariant.help);
     format!("“{description}” ({})", verdict.measured)
 }

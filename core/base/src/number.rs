@@ -17,6 +17,21 @@ pub struct Number {
     pub unit: DisplayUnit,
 }
 
+/// A value as a sentence quotes it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Amount {
+    /// `None` if no single number stands for the text, as for a range or a query's result.
+    pub number: Option<Number>,
+    /// For example `12.5 ms`, or `at most 3` for a bound.
+    pub text: String,
+}
+
+impl From<Number> for Amount {
+    fn from(number: Number) -> Self {
+        Self { number: Some(number), text: number.format() }
+    }
+}
+
 /// What a [`Number`] measures. Each variant shows an example of its format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum DisplayUnit {
@@ -118,6 +133,15 @@ impl Number {
     #[must_use]
     pub fn format(&self) -> String {
         self.format_with_precision(0)
+    }
+
+    /// Formats without rounding, as befits a bound that an author has chosen.
+    #[must_use]
+    pub fn format_exactly(&self) -> String {
+        let is_fractional_count =
+            self.unit == DisplayUnit::Count && self.millionths % 1_000_000 != 0;
+        let unit = if is_fractional_count { DisplayUnit::Ratio } else { self.unit };
+        Self { unit, ..*self }.format_with_precision(MAX_DECIMALS)
     }
 
     /// Formats with enough decimals to distinguish the value from `other` (in millionths).

@@ -181,7 +181,7 @@ pub(super) fn answers_in_sentences(ctx: &mut TestContext<'_>) -> Result<(), Stri
     let lab = lab::open(ctx, VERDICTS_SCENARIO)?;
     lab.wait_for_text("[data-role=answer]", "The run is in progress.")?;
     lab.ctx.window.click("[data-role=answer-reveal]")?;
-    lab.wait_for_text("[data-role=answer]", "Acknowledged writes did not all survive")?;
+    lab.wait_for_text("[data-role=answer]", "Acknowledged writes were not all stored safely")?;
     lab.ctx.window.click("[data-role=answer-details]")?;
     lab.ctx.window.click("[data-verdict=caught] summary")?;
     lab.wait_for_text("[data-role=assertion][open]", "expect not durable")

@@ -33,6 +33,7 @@ pub mod parts;
 pub mod presets;
 pub mod quick;
 mod regions;
+mod sql_tables;
 mod statement;
 mod timing;
 

@@ -229,12 +229,8 @@ fn built_in_table(workload: &str) -> Option<&'static str> {
 pub fn first_created_table(text: &str) -> Option<String> {
     let all = statements(text);
     let tokens = all.iter().flat_map(Statement::body);
-    tokens.filter(|token| token.kind == TokenKind::Quoted).find_map(|token| {
-        let sql = token.unquoted().to_lowercase();
-        let (_, definition) = sql.split_once("create table ")?;
-        let (name, _) = definition.trim_start_matches("if not exists ").split_once([' ', '('])?;
-        (!name.is_empty()).then(|| name.to_owned())
-    })
+    let mut scripts = tokens.filter(|token| token.kind == TokenKind::Quoted);
+    scripts.find_map(|script| crate::sql_tables::first_created(&script.unquoted()))
 }
 
 #[cfg(test)]

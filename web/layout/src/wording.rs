@@ -57,25 +57,6 @@ pub fn readable(text: &str) -> String {
     output
 }
 
-/// The openings of the SQL errors and hints that name shards and quote nothing of the user's.
-const SHARD_MESSAGES: [&str; 4] =
-    ["shard s", "the shards are s", "cannot merge shard s", "throttled: a request to s"];
-
-/// Spells out the shards in a query plan or a SQL error. Such text mixes the engine's words with
-/// unquoted SQL, in which `s1` may well be an alias or a value. Only the lines that are known to be
-/// about shards are therefore rewritten.
-#[must_use]
-pub fn readable_sql_output(text: &str) -> String {
-    let rewrite = |line: &str| {
-        let mut prefixes = ["error: ", "hint: "].into_iter();
-        let message = prefixes.find_map(|prefix| line.strip_prefix(prefix)).unwrap_or(line);
-        let names_shards = line.trim_start().starts_with("Gather (rows=")
-            || SHARD_MESSAGES.iter().any(|opening| message.starts_with(opening));
-        if names_shards { readable(line) } else { line.to_owned() }
-    };
-    text.split_inclusive('\n').map(rewrite).collect()
-}
-
 /// Adds thousands separators to the integers in a text, all of which must be amounts and not IDs.
 #[must_use]
 pub fn group_digits(text: &str) -> String {
@@ -182,20 +163,6 @@ mod tests {
             assert_eq!(readable(engine), screen);
             assert_eq!(readable(screen), screen);
         }
-    }
-
-    #[test]
-    fn plans_and_errors_name_shards_but_keep_sql() {
-        let plan = readable_sql_output("Gather (rows=1) from s2 (1 of 4)\nFilter s2 = g1");
-        assert_eq!(plan, "Gather (rows=1) from Shard 2 (1 of 4)\nFilter s2 = g1");
-        let error = readable_sql_output("error: shard s9 does not exist\nline 1: split shard s9");
-        assert_eq!(error, "error: Shard 9 does not exist\nline 1: split shard s9");
-    }
-
-    #[test]
-    fn indented_plan_lines_name_shards() {
-        let line = readable_sql_output("  Gather (rows=1) from s0 (1 of 4)");
-        assert_eq!(line, "  Gather (rows=1) from Shard 0 (1 of 4)");
     }
 
     #[test]

@@ -17,8 +17,9 @@
 //! - `{row}` is the row of a subject such as `t1.x`.
 //! - `key[s]` and `[entry|entries]` agree in number with the value.
 
-use super::{KeywordEntry, parse_quantity};
-use crate::number::{DisplayUnit, to_millionths};
+use super::KeywordEntry;
+use crate::number::{Amount, DisplayUnit, Number, to_millionths};
+use alloc::string::String;
 
 /// A quantity that `expect` can compare, such as `lost` in `expect lost = 0`.
 ///
@@ -131,8 +132,8 @@ pub enum Listing {
 /// A template for the values with which a metric's usual sentence would read badly.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SpecialSentence {
-    /// Applies to one value, as it is displayed.
-    At { value: &'static str, sentence: &'static str },
+    /// Applies to one whole number of the metric's unit.
+    At { value: u64, sentence: &'static str },
     /// Applies to more than 100 %.
     AboveWhole(&'static str),
 }
@@ -214,7 +215,7 @@ impl MetricDoc {
     /// Uses another template when the value is displayed as `value`, such as `0 ms`. A metric has
     /// at most one such exception.
     #[must_use]
-    pub const fn with_sentence_at(self, value: &'static str, sentence: &'static str) -> Self {
+    pub const fn with_sentence_at(self, value: u64, sentence: &'static str) -> Self {
         Self { special_sentence: Some(SpecialSentence::At { value, sentence }), ..self }
     }
 
@@ -295,12 +296,20 @@ impl MetricDoc {
         Self { title: Some(title), ..self.with_label(title) }
     }
 
-    /// The template that suits a displayed measurement, such as `12 %`, or a bound in words.
+    /// The template that suits a measurement.
     #[must_use]
-    pub fn sentence_for(&self, displayed: &str) -> &'static str {
+    pub fn sentence_for(&self, measured: Number) -> &'static str {
         match self.special_sentence {
-            Some(SpecialSentence::At { value, sentence }) if value == displayed => sentence,
-            Some(SpecialSentence::AboveWhole(sentence)) if exceeds_whole(displayed) => sentence,
+            Some(SpecialSentence::At { value, sentence })
+                if measured.millionths == to_millionths(value) =>
+            {
+                sentence
+            }
+            Some(SpecialSentence::AboveWhole(sentence))
+                if measured.millionths > to_millionths(1) =>
+            {
+                sentence
+            }
             _ => self.sentence,
         }
     }
@@ -317,10 +326,19 @@ impl KeywordEntry for MetricDoc {
     }
 }
 
-/// Whether a displayed percentage, such as `100.4 %` or `1,200 %`, is above 100 %.
-fn exceeds_whole(percentage: &str) -> bool {
-    let digits = percentage.trim_end_matches(" %").replace(',', "");
-    parse_quantity(&digits).is_some_and(|percent| percent.millionths > to_millionths(100))
+/// Fills `amount` into a template, and makes the words agree with it. The caller fills in the subject.
+#[must_use]
+pub fn fill_amount(template: &str, amount: &Amount) -> String {
+    let millionths = amount.number.map(|number| number.millionths);
+    let is_singular = millionths == Some(to_millionths(1));
+    // Splitting at the brackets puts their contents at the odd indexes.
+    let inflected = template.split(['[', ']']).enumerate().map(|(index, part)| {
+        let (singular, plural) = part.split_once('|').unwrap_or(("", part));
+        if index % 2 == 1 && is_singular { singular } else { plural }
+    });
+    let value = amount.text.replace(" /s", "");
+    let count = if millionths == Some(0) { "no" } else { &value };
+    String::from_iter(inflected).replace("{count}", count).replace("{value}", &value)
 }
 
 #[cfg(test)]
@@ -330,11 +348,20 @@ mod tests {
     #[test]
     fn a_special_sentence_applies_only_to_its_values() {
         let metric = MetricDoc::fraction("moved", "help", "usual");
-        let at_zero = metric.with_sentence_at("0 %", "none");
-        assert_eq!(["0 %", "10 %"].map(|value| at_zero.sentence_for(value)), ["none", "usual"]);
+        let fractions = [0, 1_000_000, 1_004_000].map(Number::fraction);
+        let at_zero = metric.with_sentence_at(0, "none");
+        assert_eq!(fractions.map(|value| at_zero.sentence_for(value)), ["none", "usual", "usual"]);
         let above = metric.with_sentence_above_whole("over");
-        assert_eq!(["100 %", "101 %"].map(|value| above.sentence_for(value)), ["usual", "over"]);
-        assert_eq!(["100.4 %", "1,200 %"].map(|value| above.sentence_for(value)), ["over"; 2]);
-        assert_eq!(above.sentence_for("at most 150 %"), "usual");
+        assert_eq!(fractions.map(|value| above.sentence_for(value)), ["usual", "usual", "over"]);
+    }
+
+    #[test]
+    fn a_sentence_agrees_with_its_number() {
+        let sentence =
+            |count| fill_amount("{count} [hit was|hits were] stale", &Number::count(count).into());
+        assert_eq!(
+            [0, 1, 2].map(sentence),
+            ["no hits were stale", "1 hit was stale", "2 hits were stale"]
+        );
     }
 }

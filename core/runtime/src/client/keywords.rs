@@ -127,7 +127,7 @@ pub const METRICS: &[MetricDoc] = &[
         "maximum read staleness",
         "the stalest read was {value} out of date",
     )
-    .with_sentence_at("0 ms", "no read was out of date")
+    .with_sentence_at(0, "no read was out of date")
     .estimated_by_histogram(),
     MetricDoc::ratio(
         "messages-per-read",
@@ -172,7 +172,7 @@ pub const INVARIANTS: &[InvariantDoc] = &[
                still stored, as are its siblings; writes misordered by clock skew are detected by \
                `fresh` and `linearizable` instead",
         held: "no acknowledged write was lost",
-        violated: "acknowledged writes did not all survive ({value})",
+        violated: "acknowledged writes were not all stored safely ({value})",
     },
     InvariantDoc {
         keyword: "replicated",

@@ -45,7 +45,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use assertion::{ResolvedInvariant, evaluate, format_measurement, metric_vacuous_reason, operands};
+use assertion::{ResolvedInvariant, evaluate, measure, metric_vacuous_reason, operands};
 use event_times::EventTimes;
 use shardlab_base::text::contains_keyword;
 use shardlab_base::{Duration, Time};
@@ -434,7 +434,7 @@ fn record_result(
         return;
     }
     if operator == TemporalOperator::Always && !holds {
-        let measured = format_measurement(source, assertion, resolved);
+        let measured = measure(source, assertion, resolved);
         tracker.first_violation.get_or_insert_with(|| measured.into());
     }
     monitor.observe(source.now, seq, holds);

@@ -9,11 +9,13 @@ pub use crate::metric::OperationBar;
 pub use crate::metric::buckets::fill_last_bucket;
 pub use crate::metric::histogram::CdfPoint;
 
+use crate::scenario::{Assertion, MetricName};
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Serialize;
 pub use shardlab_base::Role;
 pub use shardlab_base::description::TimelineLane;
+use shardlab_base::number::Amount;
 use shardlab_base::text::Span;
 use shardlab_base::{Duration, MessageClass, NodeId, Time};
 
@@ -307,8 +309,10 @@ pub struct Verdict {
     pub span: Span,
     /// `None` while undecided.
     pub holds: Option<bool>,
-    /// The formatted measurement, such as `18.9 %`.
+    /// The measurement in words, such as `18.9 %`. A view that needs a fact takes it from `operands`.
     pub measured: String,
+    #[serde(skip)]
+    pub operands: Operands,
     /// One-sentence explanation.
     pub reason: String,
     /// `reason` without its leading measurement; `None` if there is no such shorter form.
@@ -320,6 +324,27 @@ pub struct Verdict {
     pub basis: VerdictBasis,
     /// Whether the scenario expects the assertion to be false.
     pub negated: bool,
+}
+
+/// What a verdict is about, and what was measured.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Operands {
+    /// The keyword of the invariant, or of the first metric.
+    pub keyword: String,
+    /// The subject that the expectation names, or else the cluster that decided the verdict.
+    pub subject: Option<String>,
+    /// The value of each compared metric. Empty for an invariant, and if a metric has no value.
+    pub values: Vec<Amount>,
+    /// Anything that the measurement has left out.
+    pub remarks: Vec<String>,
+}
+
+impl Operands {
+    pub(super) fn of(assertion: &Assertion) -> Self {
+        let (Assertion::Invariant(keyword, subject)
+        | Assertion::Metric { metric: MetricName { keyword, subject }, .. }) = assertion;
+        Self { keyword: keyword.clone(), subject: subject.clone(), ..Self::default() }
+    }
 }
 
 /// One of the invariants that an expectation combines, which the run never exercised.

@@ -238,7 +238,7 @@ fn classify(verdict: &Verdict, assertion: Option<&Assertion>) -> Option<FailureK
     let invariant = match assertion {
         Some(Assertion::Invariant(keyword, _)) => Some(keyword.as_str()),
         Some(Assertion::Metric { .. }) => None,
-        None => Some(verdict.text.as_str()),
+        None => Some(verdict.operands.keyword.as_str()),
     };
     Some(match (verdict.outcome(), invariant) {
         (Outcome::Held | Outcome::ExpectedViolation, _) => return None,

@@ -160,11 +160,6 @@ pub(crate) fn cacheable_table(start: &Statement<'_>) -> Option<String> {
     if start.has_any(&["ycsb-a", "ycsb-b", "ycsb-c"]) {
         return Some("usertable".to_owned());
     }
-    start.body().iter().filter(|token| token.kind == TokenKind::Quoted).find_map(|token| {
-        let sql = token.unquoted().to_lowercase();
-        let (_, source) = sql.strip_prefix("select ")?.split_once(" from ")?;
-        let (table, condition) = source.split_once(" where ")?;
-        let is_plain = table.chars().all(|letter| letter.is_ascii_alphanumeric() || letter == '_');
-        (is_plain && condition.contains("= :")).then(|| table.to_owned())
-    })
+    let mut templates = start.body().iter().filter(|token| token.kind == TokenKind::Quoted);
+    templates.find_map(|template| crate::sql_tables::read_by_key(&template.unquoted()))
 }

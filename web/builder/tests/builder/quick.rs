@@ -3,6 +3,7 @@
 use shardlab::LABS;
 use shardlab_base::{Duration, Time};
 use shardlab_builder::live::Past;
+use shardlab_builder::parts;
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
 use shardlab_builder::quick::{self, Cure, Setting, workload_text};
 use shardlab_runtime::scenario::parse;
@@ -141,4 +142,35 @@ fn a_part_of_the_load_is_not_shown_as_the_whole() {
     assert!(setting(&past(text), text, "Load").note.is_some());
     let text = "sql a: 2 shards\nsql b: 2 shards\nworkload ycsb-b\nat 1s a: workload ycsb-b, 9/s\n";
     assert_eq!(quick::settings(&past(text), text), []);
+}
+
+/// The same scenario with its SQL in upper case, and with spaces added or removed.
+fn respelled(text: &str, respace: impl Fn(&str) -> String) -> String {
+    let respell = |(index, part): (usize, &str)| {
+        let is_sql = index % 2 == 1 && (part.contains(" table ") || part.contains(" where "));
+        let keywords = ["select ", " from ", " where ", "create table "].into_iter();
+        let upper =
+            keywords.fold(part.to_owned(), |sql, word| sql.replace(word, &word.to_uppercase()));
+        if is_sql { respace(&upper) } else { part.to_owned() }
+    };
+    Vec::from_iter(text.split('"').enumerate().map(respell)).join("\"")
+}
+
+#[test]
+fn the_spelling_of_sql_changes_no_control() {
+    let controls = |text: &str| {
+        let settings = quick::settings(&past(text), text);
+        let values = Vec::from_iter(settings.into_iter().map(|setting| setting.control.value));
+        (values, parts::workload_table(&past(text), text), parts::first_created_table(text))
+    };
+    let mut tables_read_by_key = 0;
+    for text in SYSTEMS.iter().chain(PRODUCTS).map(Preset::scenario) {
+        let tight = respelled(&text, |sql| sql.replace(" = ", "=").replace(" (", "("));
+        let loose = respelled(&text, |sql| sql.replace(' ', "  "));
+        for variant in [&tight, &loose] {
+            assert_eq!(controls(variant), controls(&text), "{variant}");
+        }
+        tables_read_by_key += usize::from(tight.contains("=:") && controls(&tight).1.is_some());
+    }
+    assert!(tables_read_by_key > 0);
 }

@@ -1,7 +1,7 @@
 //! The machine cards and the client pill at the top of the lifelines. They show the state at the
 //! playhead, and select their node. A Raft group has one lifeline, which its leader heads.
 
-use shardlab_lab_commit::view::inspect::{BankNodeView, BankView};
+use shardlab_lab_commit::view::inspect::{BankNodeView, BankRole, BankView};
 use shardlab_lab_commit::view::sequence::{Lifeline, SequenceView};
 use shardlab_layout::picture::model::{Node, Note, Tone};
 use shardlab_layout::picture::scene::NodeBox;
@@ -101,7 +101,10 @@ fn server_card(bank: &BankView, nodes: &[Node], name: &str, mut frame: Rect) -> 
     }
     if replicas.len() > 1 {
         clauses.push(if leader.is_some() { "★ leader" } else { "no leader" }.to_owned());
-    } else if clauses.is_empty() && name.ends_with("coordinator") && !node.is_down {
+    } else if clauses.is_empty()
+        && bank.role_of(name) == Some(BankRole::Coordinator)
+        && !node.is_down
+    {
         // In Percolator, the primary row decides, and in a parallel commit the stored intents do.
         let keeps_log = !matches!(bank.protocol, "percolator" | "parallel");
         clauses.push(if keeps_log { "decides" } else { "has no log" }.to_owned());

@@ -5,7 +5,7 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::inspect::{BankRole, BankView};
 use shardlab_lab_commit::view::sequence::sequence;
 use shardlab_lab_commit::view::timeline::{TransferStatus, TransferView};
 use shardlab_layout::wording::readable;
@@ -85,7 +85,7 @@ fn describe_blockage(bank: &BankView) -> Option<String> {
         all => format!("{} shards", all.len()),
     };
     let is_coordinator_down = bank.control_groups.iter().any(|replicas| {
-        replicas.iter().any(|replica| replica.name.ends_with("coordinator"))
+        replicas.iter().any(|replica| replica.role == BankRole::Coordinator)
             && replicas.iter().all(|replica| !replica.is_up)
     });
     let cause = if is_coordinator_down { "Coordinator down" } else { "Outcome unknown" };

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 
 use shardlab_lab_shards::system::strategy::MigrationStrategy;
 use shardlab_lab_shards::view::inspect::{
-    MigrationPhase, MigrationStatus, MigrationView, RegionView, ShardGroupView, ShardedStoreView,
+    ConfigurationView, MigrationPhase, MigrationStatus, MigrationView, RegionView, ReplicaMoveView,
+    ShardGroupView, ShardedStoreView,
 };
 use shardlab_lab_shards::view::usage::KeyRangeView;
 use shardlab_layout::unit;
@@ -45,17 +46,17 @@ pub struct Status {
 }
 
 /// What a configuration changed, in the picture's terms. The picture labels shards but not groups,
-/// so a replica is named after its group's only shard. The balancer's justification is omitted,
-/// because the loads that it quotes are no longer those in the picture.
-fn describe_change(store: &ShardedStoreView, reason: &str) -> String {
-    let mut change = reason.split(": the busiest").next().unwrap_or(reason).to_owned();
-    for group in &store.groups {
-        if let [tile] = group.tiles.as_slice() {
-            let by_group = format!("replica of {} ", group.name);
-            change = change.replace(&by_group, &format!("replica of {} ", tile.shard));
-        }
-    }
-    readable(&change)
+/// so a replica is named after its group's only shard.
+fn describe_change(store: &ShardedStoreView, configuration: &ConfigurationView) -> String {
+    let Some(ReplicaMoveView { group, from, to, lasting_cause }) = &configuration.replica_move
+    else {
+        return readable(&configuration.reason);
+    };
+    let tiles =
+        store.groups.iter().find(|other| other.name == *group).map(|group| &group.tiles[..]);
+    let owner = if let Some([only]) = tiles { &only.shard } else { group };
+    let cause = lasting_cause.as_ref().map_or_default(|cause| format!(": {cause}"));
+    readable(&format!("move a replica of {owner} from {from} to {to}{cause}"))
 }
 
 /// Describes the latest configuration, the rate limit and the shards that are unavailable.
@@ -65,7 +66,7 @@ pub fn status(store: &ShardedStoreView) -> Status {
         return Status { class: "waiting", text: "The controller has no leader yet".to_owned() };
     };
     let mut text = if latest.epoch > 1 {
-        format!("Configuration {}: {}. ", latest.epoch, describe_change(store, &latest.reason))
+        format!("Configuration {}: {}. ", latest.epoch, describe_change(store, latest))
     } else {
         String::new()
     };
@@ -395,8 +396,10 @@ mod tests {
         let store = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
         assert_eq!(title(&store), "1 range on 2 groups, stop-copy migration");
         assert!(status(&store).text.ends_with("Every range has an owner."));
-        let reason = "move a replica of g1 from n1 to n8: the busiest node has load 163";
-        assert_eq!(describe_change(&store, reason), "move a replica of Shard 0 from n1 to n8");
+        let [group, from, to] = ["g1", "n1", "n8"].map(String::from);
+        let replica_move = Some(ReplicaMoveView { group, from, to, lasting_cause: None });
+        let moved = ConfigurationView { replica_move, ..store.configurations[0].clone() };
+        assert_eq!(describe_change(&store, &moved), "move a replica of Shard 0 from n1 to n8");
         let label = |first: &str, next: &str| {
             key_range(&KeyRangeView { start: first.to_owned(), end: next.to_owned() })
         };

@@ -10,7 +10,7 @@ use shardlab_lab_sql::system::cost::CostEntry;
 use shardlab_lab_sql::view::statement_view::{FORCED_PLAN_CLIENT, PlanLine, StatementView};
 use shardlab_lab_sql::view::view_model::{self, Baseline, CostComparison};
 use shardlab_layout::unit;
-use shardlab_layout::wording::readable_sql_output;
+use shardlab_layout::wording::readable;
 use shardlab_ui::player::Player;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::transient_list;
@@ -164,7 +164,8 @@ fn plan_rows(
     let row = |line: &PlanLine| {
         let is_new = other
             .is_some_and(|other| other.plan.iter().all(|other_line| other_line.text != line.text));
-        let text = readable_sql_output(&line.text);
+        // Other lines quote SQL, in which `s1` may be an alias and not a shard.
+        let text = if line.is_gather { readable(&line.text) } else { line.text.clone() };
         let text = if is_new && line.rejected_join_strategy.is_none() {
             Either::Left(view! { <mark>{text}</mark> })
         } else {

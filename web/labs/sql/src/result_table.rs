@@ -7,7 +7,6 @@ use leptos::prelude::*;
 use shardlab_lab_sql::view::statement_view::ResultColumnView;
 use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
-use shardlab_layout::wording::readable_sql_output;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
 use crate::history::Selection;
@@ -57,14 +56,7 @@ pub(crate) fn result_table(selection: Selection) -> impl IntoView {
     };
     let rows = move || {
         let is_numeric: Vec<bool> = columns().into_iter().map(|column| column.is_numeric).collect();
-        let mut shown_rows = visible_rows.get();
-        // EXPLAIN returns its lines in a single column of this name.
-        if matches!(columns().as_slice(), [column] if column.name == "plan") {
-            for line in shown_rows.iter_mut().flatten() {
-                *line = readable_sql_output(line);
-            }
-        }
-        shown_rows.into_iter().map(|cells| row(cells, &is_numeric)).collect_view()
+        visible_rows.get().into_iter().map(|cells| row(cells, &is_numeric)).collect_view()
     };
     let range_label = move || {
         let range = visible_range();

@@ -11,7 +11,7 @@ use shardlab_lab_sql::system::cost::CostEntry;
 use shardlab_lab_sql::view::statement_view::{CompletionStatus, ShardCostView, StatementView};
 use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
-use shardlab_layout::wording::{readable, readable_sql_output};
+use shardlab_layout::wording::readable;
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
@@ -159,7 +159,7 @@ pub(crate) fn status_class(status: CompletionStatus) -> &'static str {
 
 fn status_message(statement: &StatementView) -> impl IntoView + use<> {
     if statement.status == CompletionStatus::Failed {
-        let error = readable_sql_output(&statement.message);
+        let error = statement.message.clone();
         return Either::Left(view! { <pre class="sql-error">{error}</pre> });
     }
     let preposition = if statement.status == CompletionStatus::TimedOut { "after" } else { "in" };

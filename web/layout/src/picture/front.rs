@@ -150,15 +150,9 @@ impl Member<'_> {
             overload.map(|load| Note::new(load.tone(), format!("CPU {} %", load.cpu_percent)));
         // A client counts its recent trouble, which outlasts the outage that caused it.
         let is_served = !model.shards.iter().any(|shard| model.is_leaderless(shard));
-        if let Some(Note { text, .. }) = node.fault()
-            && node.is_client
-            && is_served
-            && text.contains("failed")
-        {
-            return Note::new(
-                Tone::Waiting,
-                format!("{} lately", text.trim_end_matches(" in all")),
-            );
+        if node.lost_requests > 0 && is_served && !node.is_down && !node.is_cut_off {
+            let count = crate::unit::count(node.lost_requests as f64);
+            return Note::new(Tone::Waiting, format!("{count} failed lately"));
         }
         if let Some(note) = node.fault().or_else(|| service.status.clone()).or(overload) {
             return note;

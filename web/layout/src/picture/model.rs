@@ -251,6 +251,8 @@ pub struct Node {
     pub is_cut_off: bool,
     /// A lesser fault, such as `paused` or `slow 10×`.
     pub warning: Option<String>,
+    /// For a client whose `warning` counts its recent trouble, the requests that failed or timed out.
+    pub lost_requests: u64,
     /// The factor by which the node is faster than normal, such as `4×`.
     pub speedup: Option<String>,
     /// `None` unless the scenario simulates processing cost.
@@ -300,7 +302,7 @@ impl Node {
         } else {
             let text = self.warning.clone()?;
             // A client's lost requests are red, as in the strip. Retries only delay.
-            let has_lost_requests = text.contains("failed") || text.ends_with("timed out");
+            let has_lost_requests = self.lost_requests > 0;
             Some(Note::new(if has_lost_requests { Tone::Fault } else { Tone::Waiting }, text))
         }
     }

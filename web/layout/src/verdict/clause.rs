@@ -11,6 +11,8 @@
 
 use super::subject::is_numbered;
 use super::{Definition, Operand};
+use shardlab_base::number::Amount;
+use shardlab_base::text::metric::fill_amount;
 
 /// A longer finding would bury the sentence that it supports.
 const MAX_FINDING_CHARS: usize = 40;
@@ -40,31 +42,35 @@ impl Clause {
         // if the finding is empty or too long.
         let fits = (1..=MAX_FINDING_CHARS).contains(&finding.chars().count());
         let template = if fits { template } else { template.trim_end_matches(" ({value})") };
-        // The checker also counts a key that still exists with an older value.
-        if operand.keyword == "durable"
-            && (finding.ends_with(" keys lost") || finding.ends_with(" key lost"))
-        {
-            return Self::fill(template, operand, &format!("{finding} a write"));
-        }
-        Self::fill(template, operand, finding)
+        Self::fill(template, operand, &Amount { number: None, text: finding.into() })
     }
 
-    /// States that a metric had `value`, which may also be a bound such as "at most 3".
-    pub(super) fn metric(operand: &Operand<'_>, value: &str) -> Self {
+    /// States that a metric had `value`.
+    pub(super) fn metric(operand: &Operand<'_>, value: &Amount) -> Self {
+        match (operand.definition, value.number) {
+            (Some(Definition::Metric(metric)), Some(number)) => {
+                Self::fill(metric.sentence_for(number), operand, value)
+            }
+            _ => Self::bound(operand, value),
+        }
+    }
+
+    /// States that a metric met a bound, such as "at most 3".
+    pub(super) fn bound(operand: &Operand<'_>, bound: &Amount) -> Self {
         let template = match operand.definition {
-            Some(Definition::Metric(metric)) => metric.sentence_for(value),
+            Some(Definition::Metric(metric)) => metric.sentence,
             _ => "“{keyword}” was {value}",
         };
-        Self::fill(template, operand, without_rate(value))
+        Self::fill(template, operand, bound)
     }
 
     /// States the values of two metrics. If both measure the same thing, the second is abbreviated:
     /// "… moved 80 % of the keys, versus 20 % for the ring".
     pub(super) fn comparison(
         left: &Operand<'_>,
-        left_value: &str,
+        left_value: &Amount,
         right: &Operand<'_>,
-        right_value: &str,
+        right_value: &Amount,
     ) -> Self {
         let (first, second) = (Self::metric(left, left_value), Self::metric(right, right_value));
         let is_same_measure =
@@ -72,11 +78,11 @@ impl Clause {
         // A measure need not be repeated for a second subject. Otherwise the second clause is given
         // in full, with its scope unless the start of the sentence has already named that.
         let rest = match (right.subject.full_name(), &second.scope) {
-            (Some(name), _) if is_same_measure && left_value == right_value => {
+            (Some(name), _) if is_same_measure && left_value.text == right_value.text => {
                 format!(", the same as for {name}")
             }
             (Some(name), _) if is_same_measure => {
-                format!(", versus {} for {name}", without_rate(right_value))
+                format!(", versus {} for {name}", fill_amount("{value}", right_value))
             }
             (_, Some(scope)) if left.subject != right.subject => {
                 format!(", while for {scope} {}", second.text)
@@ -86,7 +92,11 @@ impl Clause {
         first.suffix(&rest)
     }
 
-    fn fill(template: &str, Operand { keyword, subject, .. }: &Operand<'_>, value: &str) -> Self {
+    fn fill(
+        template: &str,
+        Operand { keyword, subject, .. }: &Operand<'_>,
+        value: &Amount,
+    ) -> Self {
         // `{subject}` names only the most specific part, so a node's cluster is left for the scope.
         let scope = if !template.contains("{subject}") {
             subject.full_name()
@@ -95,15 +105,11 @@ impl Clause {
         } else {
             None
         };
-        // A bound such as "at most 1" is singular too.
-        let is_singular = value == "1" || value.ends_with(" 1");
-        let text = inflect(template, is_singular)
+        let template = template
             .replace("{keyword}", keyword)
             .replace("{subject}", subject.actor())
-            .replace("{row}", subject.row.as_deref().unwrap_or("the row"))
-            .replace("{count}", if value == "0" { "no" } else { value })
-            .replace("{value}", value);
-        Self { scope, text }
+            .replace("{row}", subject.row.as_deref().unwrap_or("the row"));
+        Self { scope, text: fill_amount(&template, value) }
     }
 
     pub(super) fn prefix(self, words: &str) -> Self {
@@ -125,22 +131,4 @@ impl Clause {
         }
         text + "."
     }
-}
-
-/// Removes `/s` from a value, because templates spell out "per second".
-fn without_rate(value: &str) -> &str {
-    value.trim_end_matches("/s").trim_end()
-}
-
-/// Resolves `key[s]` to `key` or `keys`, and `[entry|entries]` to `entry` or `entries`.
-///
-/// Splitting at the brackets puts their contents at the odd indexes. A part without `|` counts as a
-/// plural with an empty singular. Text outside the brackets always takes the plural, so it stays.
-fn inflect(template: &str, is_singular: bool) -> String {
-    let parts = template.split(['[', ']']).enumerate().map(|(index, part)| {
-        let (singular, plural) = part.split_once('|').unwrap_or(("", part));
-        let is_bracketed = index % 2 == 1;
-        if is_bracketed && is_singular { singular } else { plural }
-    });
-    parts.collect()
 }

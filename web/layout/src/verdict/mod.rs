@@ -13,8 +13,9 @@ pub mod subject;
 #[cfg(test)]
 mod tests;
 
-use crate::wording::group_digits;
 use clause::Clause;
+use shardlab_base::Duration;
+use shardlab_base::number::{Amount, Number};
 use shardlab_base::text::{InvariantDoc, MetricDoc};
 use subject::Subject;
 
@@ -30,8 +31,12 @@ pub struct Check<'a> {
     /// Whether the scenario expects the assertion to be false.
     pub negated: bool,
     pub status: Status,
-    /// A value, two values joined by "vs", or the finding of an invariant's checker.
-    pub measured: &'a str,
+    /// The finding of an invariant's checker.
+    pub finding: &'a str,
+    /// The value of each compared metric, if all have one.
+    pub values: &'a [Amount],
+    /// Anything that the measurement of a metric has left out.
+    pub remarks: &'a [String],
 }
 
 /// A metric or invariant with its subject.
@@ -57,6 +62,8 @@ pub struct Condition<'a> {
     pub relation: Option<&'static str>,
     /// The right-hand side, unless it is a constant.
     pub other: Option<Operand<'a>>,
+    /// The constant on the right-hand side, or the two ends of a range.
+    pub bounds: Vec<Number>,
 }
 
 /// The times at which an assertion must be true.
@@ -68,7 +75,7 @@ pub enum Quantifier {
     /// At one or more moments of the run.
     Sometimes,
     /// In the end, and by the deadline if the expectation has a `within` clause.
-    Eventually,
+    Eventually(Option<Duration>),
 }
 
 /// The outcome of an expectation, after any negation.
@@ -114,7 +121,7 @@ impl Check<'_> {
         match &self.condition {
             None => Clause::invariant(&self.operand, /* holds */ true, /* finding */ ""),
             Some(Condition { other: Some(_), .. }) => Clause::new(format!("“{}” holds", self.text)),
-            Some(condition) => Clause::metric(&self.operand, &self.bound(condition)),
+            Some(condition) => Clause::bound(&self.operand, &Self::bound(condition)),
         }
     }
 
@@ -129,12 +136,12 @@ impl Check<'_> {
     }
 
     fn invariant_result(&self) -> Clause {
-        let observation = Clause::invariant(&self.operand, self.is_true(), self.measured);
+        let observation = Clause::invariant(&self.operand, self.is_true(), self.finding);
         let clause = match self.quantifier {
             Quantifier::AtEnd | Quantifier::Always => observation,
             // The checker's finding describes the end of the run, which may contradict the claim.
             Quantifier::Sometimes => self.sometimes_result(),
-            Quantifier::Eventually => match self.deadline() {
+            Quantifier::Eventually(_) => match self.deadline() {
                 Some(deadline) if !self.is_true() => {
                     observation.prefix(&format!("past the deadline of {deadline},"))
                 }
@@ -151,18 +158,23 @@ impl Check<'_> {
         self.claim().prefix(if self.is_true() { "at one point" } else { "it was never true that" })
     }
 
-    /// `measured` is the final value, or the first violation of `always`. It is therefore no
+    /// A value is the final one, or the first violation of `always`. It is therefore no
     /// evidence for `sometimes` or a satisfied `always`, which are stated by their bound.
     fn metric_result(&self, condition: &Condition<'_>) -> Clause {
-        let observation = match condition.other.as_ref().zip(self.measured.split_once(" vs ")) {
-            Some((other, (value, other_value))) => {
+        let observation = match (&condition.other, self.values) {
+            (Some(other), [value, other_value]) => {
                 Clause::comparison(&self.operand, value, other, other_value)
             }
-            None => Clause::metric(&self.operand, self.measured),
+            (None, [value]) => Clause::metric(&self.operand, value),
+            _ => Clause::new(format!("“{}” had no value", self.operand.keyword)),
         };
+        let observation = self
+            .remarks
+            .iter()
+            .fold(observation, |clause, remark| clause.suffix(&format!("; {remark}")));
         match self.quantifier {
             Quantifier::AtEnd => observation,
-            Quantifier::Eventually => observation.prefix("in the end"),
+            Quantifier::Eventually(_) => observation.prefix("in the end"),
             Quantifier::Always if !self.is_true() => observation.prefix("at one point"),
             // A comparison of two metrics has no constant bound to state.
             _ if condition.other.is_some() => observation.prefix("in the end"),
@@ -179,38 +191,30 @@ impl Check<'_> {
             return format!("; expected “{}”", self.text);
         }
         let deadline = self.deadline().map_or_default(|time| format!(" within {time}"));
-        format!("; expected {}{deadline}", self.bound(condition))
+        format!("; expected {}{deadline}", Self::bound(condition).text)
     }
 
-    /// The condition in words, in the author's units: "between 18 % and 22 %".
-    fn bound(&self, condition: &Condition<'_>) -> String {
-        if condition.other.is_some() {
-            return format!(
-                "the first to be {} the second",
-                condition.relation.unwrap_or("equal to")
-            );
-        }
-        // Quote the constant from the source text. It follows the operator, and may be a range.
-        let assertion = self.text.split(" within ").next().unwrap_or_default();
-        let sides =
-            assertion.rsplit_once(['<', '=', '>']).or_else(|| assertion.rsplit_once(" in "));
-        let (_, right_side) = sides.unwrap_or_default();
-        let ends: Vec<_> = right_side.split("..").map(space_unit).collect();
-        let constant = group_digits(&ends.join(" and "));
-        match condition.relation {
-            Some(relation) => format!("{relation} {constant}"),
-            None => constant,
-        }
+    /// The condition in words: "between 18 % and 22 %".
+    fn bound(condition: &Condition<'_>) -> Amount {
+        let constant =
+            Vec::from_iter(condition.bounds.iter().map(Number::format_exactly)).join(" and ");
+        let text = match (&condition.other, condition.relation) {
+            (Some(_), relation) => {
+                format!("the first to be {} the second", relation.unwrap_or("equal to"))
+            }
+            (None, Some(relation)) => format!("{relation} {constant}"),
+            (None, None) => constant,
+        };
+        // "At most 1" takes the singular, but "more than 0" must not turn into "no".
+        let number = condition
+            .bounds
+            .last()
+            .filter(|bound| condition.relation.is_none() || bound.millionths != 0);
+        Amount { number: number.copied(), text }
     }
 
     fn deadline(&self) -> Option<String> {
-        self.text.rsplit_once(" within ").map(|(_, time)| space_unit(time))
+        let Quantifier::Eventually(within) = self.quantifier else { return None };
+        Some(Number::time(within?.0).format_exactly())
     }
-}
-
-/// Turns `200ms` into `200 ms`.
-fn space_unit(literal: &str) -> String {
-    let unit_start = literal.rfind(|ch: char| ch.is_ascii_digit()).map_or(0, |index| index + 1);
-    let (number, unit) = literal.split_at(unit_start);
-    format!("{number} {}", unit.trim()).trim().to_owned()
 }

@@ -6,6 +6,7 @@
 mod elements;
 mod slider;
 
+use shardlab_runtime::scenario::{Assertion, Comparison, Expectation, Expected};
 use std::collections::BTreeMap;
 
 use leptos::html;
@@ -14,7 +15,6 @@ use shardlab_layout::key_map::{
     Choice, Input, KeyMap, OPTIONAL_PARTS, Scene, Subject, key_hue, lay_out,
 };
 use shardlab_layout::picture::model::{Note, Tone, hue_color};
-use shardlab_layout::scenario_text::first_lines;
 use shardlab_runtime::scenario::evidence::Target;
 
 use crate::closeup::{CloseupOptions, PictureInputs, publish_name_colors};
@@ -156,18 +156,25 @@ fn lasting_highlights(session: &Session) -> Vec<String> {
     let racks = options.racks.iter().map(|nodes| format!("rack {}", nodes.join(" ")));
     let limit = options.key_limit.map(|limit| format!("limit {limit}"));
     let hidden = OPTIONAL_PARTS.into_iter().filter(|part| options.hides(part));
-    let expected_limits = first_lines(session.text()).filter_map(expected_limit);
+    let expected_limits = session.scenario().expectations.iter().filter_map(expected_limit);
     let limits = expected_limits.take(MAX_EXPECTED_LIMITS).chain(limit);
     racks.chain(limits).chain(hidden.map(|part| format!("hide {part}"))).collect()
 }
 
 /// The highlight `limit n1 5` for the line `expect keys(n1) <= 5`. A task's goals become such
 /// lines, so the picture draws the very limits by which the answer is graded.
-fn expected_limit(line: &str) -> Option<String> {
-    let statement = line.split_once('#').map_or(line, |(before_comment, _)| before_comment);
-    let comparison = statement.trim().strip_prefix("expect")?.trim_start().strip_prefix("keys(")?;
-    let (node, limit) = comparison.split_once(") <= ")?;
-    Some(format!("limit {node} {limit}"))
+fn expected_limit(expectation: &Expectation) -> Option<String> {
+    let Assertion::Metric {
+        metric,
+        comparison: Comparison::AtMost,
+        expected: Expected::Number(millionths),
+    } = &expectation.assertion
+    else {
+        return None;
+    };
+    let node =
+        metric.subject.as_ref().filter(|_| metric.keyword == "keys" && !expectation.negated)?;
+    Some(format!("limit {node} {}", millionths / 1_000_000))
 }
 
 fn moved_key_count(session: &Session) -> u64 {

@@ -30,7 +30,10 @@ pub fn cluster_nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> 
         }
     }
     for (node, trouble) in nodes.iter_mut().zip(troubles) {
-        node.warning = node.warning.take().or_else(|| trouble_label(trouble));
+        if node.warning.is_none() {
+            node.warning = trouble_label(trouble);
+            node.lost_requests = u64::from(trouble.timeouts + trouble.failures);
+        }
     }
     nodes
 }
@@ -49,6 +52,7 @@ fn node(session: &Session, node: &NodeSnapshot, cut_off: &[NodeId]) -> Node {
             PowerState::Paused => Some("paused".to_owned()),
             _ => main_fault(&node.faults).map(|fault| readable(&fault.to_string())),
         },
+        lost_requests: 0,
         speedup: node.faults.iter().copied().find_map(speedup),
         load: node.cpu_queue_len.map(|queued| Load { cpu_percent, queued }),
     }

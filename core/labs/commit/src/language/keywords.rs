@@ -173,7 +173,7 @@ pub const METRICS: &[MetricDoc] = &[
         "time during which readers would have seen a wrong total balance",
         "{subject} showed a wrong total for {value}",
     )
-    .with_sentence_at("0 ms", "{subject} never showed a wrong total"),
+    .with_sentence_at(0, "{subject} never showed a wrong total"),
     MetricDoc::ratio(
         "transfer-messages",
         "protocol and replication messages per committed transfer",

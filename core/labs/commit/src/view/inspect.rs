@@ -10,6 +10,7 @@ use crate::check::ledger::{GlobalLedger, NodeState};
 use crate::check::metrics::TransferTimeline;
 use crate::system::clock::TimestampSource;
 use crate::system::machine::{BankDisk, ProcessConfig};
+use crate::system::protocol::Protocol;
 use crate::system::wal::DurableState;
 use alloc::format;
 use alloc::string::String;
@@ -110,12 +111,32 @@ impl Serialize for SharedAccountView {
     }
 }
 
+impl BankView {
+    /// The role of the node with this name; `None` for the clients.
+    #[must_use]
+    pub fn role_of(&self, name: &str) -> Option<BankRole> {
+        let groups = self.control_groups.iter().chain(self.shards.iter().map(|shard| &shard.nodes));
+        groups.flatten().find(|node| node.name == name).map(|node| node.role)
+    }
+}
+
 /// A simulated node, which is either unreplicated or one replica of a Raft group.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct BankNodeView {
     pub name: String,
+    pub role: BankRole,
     pub is_up: bool,
     pub is_leader: bool,
+}
+
+/// The job of a node, which all replicas of a group share.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub enum BankRole {
+    Shard,
+    Coordinator,
+    /// Calvin's replacement for a coordinator.
+    Sequencer,
+    Oracle,
 }
 
 /// A shard with its replicas and its accounts.
@@ -145,9 +166,16 @@ fn replica_views(
     node_state: &NodeState<'_>,
 ) -> Vec<BankNodeView> {
     let replicas = ledger.settings.replicas(node_state.address);
+    let role = match Some(node_state.address) {
+        address if address == ledger.settings.oracle => BankRole::Oracle,
+        address if address != ledger.settings.coordinator => BankRole::Shard,
+        _ if ledger.settings.protocol == Protocol::Calvin => BankRole::Sequencer,
+        _ => BankRole::Coordinator,
+    };
     // `replicas` is `None` for an unreplicated node, which is not shown as a leader.
     let node_view = |node: &NodeId| BankNodeView {
         name: view.cluster.node_table().name(*node),
+        role,
         is_up: view.cluster.machine(*node).is_some(),
         is_leader: replicas.is_some() && node_state.running_on == Some(*node),
     };

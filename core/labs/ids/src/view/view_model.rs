@@ -4,6 +4,7 @@
 use crate::view::inspect;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_runtime::scenario::Command;
 use shardlab_runtime::session::Session;
 
 pub use crate::check::metrics::{IdOrder, Refusal};
@@ -37,4 +38,16 @@ pub fn recent_ids(session: &Session) -> Vec<RecentId> {
             Some(RecentId { cluster_name: cluster.name, id })
         })
         .collect()
+}
+
+/// The milliseconds by which the scenario's `skew` statements set clocks back, in the order of their lines.
+#[must_use]
+pub fn clock_setbacks(session: &Session) -> Vec<u32> {
+    let mut statements = Vec::from_iter(&session.scenario().statements);
+    statements.sort_by_key(|statement| statement.line);
+    let setbacks = statements.iter().filter_map(|statement| match statement.command {
+        Command::Skew { offset_micros: micros @ ..0, .. } => u32::try_from(-(micros / 1_000)).ok(),
+        _ => None,
+    });
+    setbacks.collect()
 }

@@ -116,7 +116,7 @@ pub const METRICS: &[MetricDoc] = &[
     .with_precondition(HAS_LOAD)
     .requiring_keys()
     .with_example("< 1.2")
-    .with_sentence_at("1", "the keys were spread evenly"),
+    .with_sentence_at(1, "the keys were spread evenly"),
     MetricDoc::ratio(
         "load-cv",
         "standard deviation of keys per node divided by the mean",
@@ -149,7 +149,7 @@ pub const METRICS: &[MetricDoc] = &[
     )
     .with_chart_unit(ChartUnit::count("keys"))
     .requiring_keys()
-    .with_sentence_at("0", "no key became unavailable"),
+    .with_sentence_at(0, "no key became unavailable"),
     MetricDoc::count(
         "unavailable-now",
         "the current number of acknowledged keys that no running node holds",

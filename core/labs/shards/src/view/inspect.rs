@@ -21,7 +21,8 @@ use shardlab_base::{Duration, NodeId, NodeTable, Role as NodeRole, Time};
 use shardlab_raft::host::{Durable, GroupId, GroupReplica};
 use shardlab_raft::{Role, Term};
 use shardlab_runtime::lab::{Field, LabView};
-use shardlab_sharding::display::{config_change, group_name};
+use shardlab_sharding::cause::MoveCause;
+use shardlab_sharding::display::{config_change, group_name, move_cause};
 
 /// Label-value rows that describe a node.
 #[must_use]
@@ -230,12 +231,24 @@ pub enum MigrationStatus {
     Finished,
 }
 
+/// The move of one of a group's replicas to another machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct ReplicaMoveView {
+    pub group: String,
+    pub from: String,
+    pub to: String,
+    /// `None` if the move balances the load, whose figures are soon out of date.
+    pub lasting_cause: Option<String>,
+}
+
 /// A configuration, and the migrations that it started.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ConfigurationView {
     pub epoch: u32,
     pub at: Time,
     pub reason: String,
+    /// Set if the configuration moves a replica.
+    pub replica_move: Option<ReplicaMoveView>,
     pub moves: Vec<MigrationView>,
 }
 
@@ -503,6 +516,15 @@ fn configuration_view(
         epoch: config.epoch,
         at,
         reason: config_change(config, nodes),
+        replica_move: match config.reason {
+            ConfigChange::MoveReplica(group, [from, to], cause) => Some(ReplicaMoveView {
+                group: group_name(group),
+                from: nodes.name(from),
+                to: nodes.name(to),
+                lasting_cause: (!matches!(cause, MoveCause::Load(_))).then(|| move_cause(&cause)),
+            }),
+            _ => None,
+        },
         moves: moves.map(|migration| migration_view(migration, metrics, now)).collect(),
     }
 }

@@ -340,7 +340,7 @@ const CLUSTER_METRICS: &[MetricDoc] = &[
         "current age of the oldest commit that a change feed has not consumed",
         "the change feed was {value} behind",
     )
-    .with_sentence_at("0 ms", "the change feed had caught up"),
+    .with_sentence_at(0, "the change feed had caught up"),
 ];
 
 /// The metrics of scripted statements, which also accept a client, as in `rows-read(ann)`.

@@ -93,6 +93,8 @@ pub struct PlanLine {
     /// would force it.
     pub rejected_join_strategy: Option<&'static str>,
     pub text: String,
+    /// The operator collects rows from shards, which its text names.
+    pub is_gather: bool,
     /// `None` if the operator contacts no shard.
     pub cost: Option<CostEntry>,
     pub estimated_rows: u64,
@@ -129,6 +131,7 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, lines: &mut Vec
                 .cloned()
                 .unwrap_or_default(),
             text: plan.text.clone(),
+            is_gather: plan.stage.is_some(),
             cost: plan.stage.and_then(stage_cost),
         });
         child_depth += 1;

@@ -104,7 +104,7 @@ pub const METRICS: &[MetricDoc] = &[
         "distinct kinds of isolation anomaly in the history",
         "{subject} showed {count} [kind|kinds] of anomaly",
     )
-    .with_sentence_at("0", "{subject} showed no anomalies"),
+    .with_sentence_at(0, "{subject} showed no anomalies"),
     MetricDoc::count(
         "write-skews",
         "the kinds of anomaly in the history that are write skew, on rows or by phantoms",
@@ -127,7 +127,7 @@ pub const METRICS: &[MetricDoc] = &[
         "the difference between the actual and expected sum of all rows; reveals lost updates",
         "the sum of all rows was off by {value}",
     )
-    .with_sentence_at("0", "the sum of all rows was correct"),
+    .with_sentence_at(0, "the sum of all rows was correct"),
     shared_keywords::ABORT_RATE,
     shared_keywords::UNKNOWN_COMMITS,
     MetricDoc::count(

@@ -28,6 +28,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Time;
+use shardlab_base::number::Amount;
 
 /// A cluster that has not exercised an invariant.
 pub(super) struct VacuousCluster {
@@ -405,51 +406,55 @@ fn subject_metrics<'s>(
         .map(|(_, metrics)| metrics)
 }
 
-/// The value that a verdict quotes, such as `18.9 %`, or `3 vs 5` for a comparison of two metrics.
-pub(super) fn format_measurement(
+/// The state of an assertion at one moment.
+#[derive(Clone, Debug)]
+pub(super) struct Measurement {
+    /// For example `18.9 %`, `3 vs 5` for a comparison of two metrics, or a checker's finding.
+    pub(super) text: String,
+    /// See [`Operands::values`](crate::session::Operands::values).
+    pub(super) values: Vec<Amount>,
+}
+
+pub(super) fn measure(
     source: &MetricSource<'_>,
     assertion: &Assertion,
     resolved: Option<&ResolvedInvariant>,
-) -> String {
-    if let Some(measurement) = query_results::format_exact_measurement(source, assertion) {
-        return measurement;
-    }
-    match assertion {
-        Assertion::Metric { metric, comparison, expected } => {
-            let value = source.evaluate(metric);
-            // Rounding can make a value look equal to the bound. If an equal value would give the
-            // opposite result, print enough digits to tell them apart.
-            let must_look_distinct =
-                evaluate(source, assertion, resolved) != Some(is_inclusive(*comparison));
-            let format_against_bound = |number: Option<Number>, bound: Option<i64>| {
-                let Some(number) = number else { return String::from("undefined") };
-                match bound {
-                    Some(bound) if must_look_distinct => number.format_distinct_from(bound),
-                    _ => number.format(),
-                }
+) -> Measurement {
+    const UNDEFINED: &str = "undefined";
+    let Assertion::Metric { metric, comparison, expected } = assertion else {
+        let text = resolved.map_or_else(|| UNDEFINED.into(), |resolved| resolved.describe(source));
+        return Measurement { text, values: Vec::new() };
+    };
+    let amounts = query_results::exact_amounts(source, assertion).unwrap_or_else(|| {
+        // Rounding can make a value look equal to the bound. If an equal value would give the
+        // opposite result, print enough digits to tell them apart.
+        let must_look_distinct =
+            evaluate(source, assertion, resolved) != Some(is_inclusive(*comparison));
+        let against = |number: Option<Number>, bound: Option<i64>| {
+            let text = match bound {
+                Some(bound) if must_look_distinct => number?.format_distinct_from(bound),
+                _ => number?.format(),
             };
-            match expected {
-                Expected::Metric(other) => {
-                    let other = source.evaluate(other);
-                    let millionths =
-                        |number: Option<Number>| number.map(|number| number.millionths);
-                    format!(
-                        "{} vs {}",
-                        format_against_bound(value, millionths(other)),
-                        format_against_bound(other, millionths(value))
-                    )
-                }
-                Expected::Number(other) => format_against_bound(value, Some(*other)),
-                Expected::Range(low, high) => {
-                    let below = value.is_some_and(|value| value.millionths < *low);
-                    format_against_bound(value, Some(if below { *low } else { *high }))
-                }
+            Some(Amount { number, text })
+        };
+        let value = source.evaluate(metric);
+        let millionths = |number: Option<Number>| number.map(|number| number.millionths);
+        match expected {
+            Expected::Metric(other) => {
+                let other = source.evaluate(other);
+                Vec::from([against(value, millionths(other)), against(other, millionths(value))])
+            }
+            Expected::Number(bound) => Vec::from([against(value, Some(*bound))]),
+            Expected::Range(low, high) => {
+                let is_below = value.is_some_and(|value| value.millionths < *low);
+                Vec::from([against(value, Some(if is_below { *low } else { *high }))])
             }
         }
-        Assertion::Invariant(..) => {
-            resolved.map_or_else(|| String::from("undefined"), |resolved| resolved.describe(source))
-        }
-    }
+    });
+    let texts =
+        amounts.iter().map(|amount| amount.as_ref().map_or(UNDEFINED, |amount| &amount.text));
+    let text = Vec::from_iter(texts).join(" vs ");
+    Measurement { text, values: Option::from_iter(amounts).unwrap_or_default() }
 }
 
 /// Sequence numbers of the events that best support the verdict.

@@ -10,9 +10,9 @@ use crate::metric::QueryResult;
 use crate::metric::query_result::Relation;
 use crate::scenario::{Assertion, Comparison, Expected, MetricName};
 use crate::session::metric_source::MetricSource;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::cmp::Ordering;
+use shardlab_base::number::Amount;
 
 /// Whether an operand is the result of a query, so that this module must evaluate the assertion.
 pub(super) fn involves_result(source: &MetricSource<'_>, assertion: &Assertion) -> bool {
@@ -58,10 +58,10 @@ fn satisfies(relation: Relation, comparison: Comparison) -> Option<bool> {
 }
 
 /// The exact operands, or `None` if their metrics represent them without loss.
-pub(super) fn format_exact_measurement(
+pub(super) fn exact_amounts(
     source: &MetricSource<'_>,
     assertion: &Assertion,
-) -> Option<String> {
+) -> Option<Vec<Option<Amount>>> {
     let differs_from_metric = |name: &MetricName| {
         let Some(result) = source.query_result(name) else { return false };
         metric_value(source, name)
@@ -70,12 +70,8 @@ pub(super) fn format_exact_measurement(
     if !operands(assertion).any(differs_from_metric) {
         return None;
     }
-    let describe = |name: &MetricName| {
-        exact_value(source, name)
-            .map_or_else(|| String::from("undefined"), |value| value.describe())
-    };
-    let descriptions: Vec<String> = operands(assertion).map(describe).collect();
-    Some(descriptions.join(" vs "))
+    let amount = |name| Some(Amount { number: None, text: exact_value(source, name)?.describe() });
+    Some(operands(assertion).map(amount).collect())
 }
 
 /// A query's own result, or the value of any other metric in the same form.

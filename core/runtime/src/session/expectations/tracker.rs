@@ -6,7 +6,7 @@
 //! with a deadline therefore has one tracker for each cluster, and the worst of their verdicts
 //! counts.
 
-use super::assertion::ResolvedInvariant;
+use super::assertion::{Measurement, ResolvedInvariant};
 use super::pacing::Pacer;
 use super::temporal_operator;
 use crate::lab::InvariantKind;
@@ -35,7 +35,7 @@ pub(super) struct Tracker {
     pub(super) optimistic_monitor: PropertyMonitor,
     pub(super) pacer: Pacer,
     /// The measurement at the first violation of an `always` expectation.
-    pub(super) first_violation: Option<Rc<str>>,
+    pub(super) first_violation: Option<Rc<Measurement>>,
     /// The reason for the latest state that neither satisfied nor violated the assertion.
     pub(super) doubt: Option<&'static str>,
     /// Whether a state was withheld from `monitor` although the invariant held in it, because
@@ -123,7 +123,8 @@ impl Severity {
 }
 
 /// Makes a verdict say that its measurement is that of the cluster called `name`.
-pub(super) fn attribute_to_cluster(verdict: Verdict, name: &str) -> Verdict {
+pub(super) fn attribute_to_cluster(mut verdict: Verdict, name: &str) -> Verdict {
+    verdict.operands.subject.get_or_insert_with(|| name.into());
     let prefix = match Severity::of(&verdict) {
         Severity::Satisfied => format!("Satisfied in every cluster. Cluster {name}"),
         Severity::Undecided | Severity::Untested | Severity::Violated => format!("Cluster {name}"),

@@ -13,18 +13,19 @@
 //! Negation changes neither an undefined nor an untested verdict, because `expect not` would
 //! otherwise pass whenever nothing was measured. The parent module defines the terms.
 
-use super::assertion::{self, ResolvedInvariant, VacuousCluster};
+use super::assertion::{self, Measurement, ResolvedInvariant, VacuousCluster};
 use super::{query_results, recovery_window, undecided_reason};
 use crate::client::invariants::ClientInvariant;
 use crate::lab::{InvariantKind, Registry};
 use crate::scenario::{self, Assertion, Expectation, TemporalQuantifier};
+use crate::session::Operands;
 use crate::session::metric_source::MetricSource;
 use crate::session::run::Truncation;
 use crate::session::view_model::{Verdict, VerdictBasis};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use shardlab_base::number::pluralize;
+use shardlab_base::number::{Amount, pluralize};
 use shardlab_base::{Duration, Time};
 use shardlab_check::{Decision, PropertyMonitor, TemporalOperator, TracePosition};
 
@@ -40,7 +41,7 @@ pub(super) struct VerdictInput<'a> {
     /// See `Tracker::optimistic_monitor`.
     pub(super) optimistic_monitor: &'a PropertyMonitor,
     /// The measurement at the first violation of an `always` expectation.
-    pub(super) first_violation: Option<&'a str>,
+    pub(super) first_violation: Option<&'a Measurement>,
     /// See `Tracker::doubt`.
     pub(super) doubt: Option<&'static str>,
     /// See `Tracker::has_held_vacuously`.
@@ -63,6 +64,8 @@ struct Reading {
     /// The reason why a compared metric has no samples.
     no_samples_reason: Option<&'static str>,
     measured: String,
+    values: Vec<Amount>,
+    remarks: Vec<String>,
 }
 
 impl VerdictInput<'_> {
@@ -89,6 +92,7 @@ impl VerdictInput<'_> {
             .or_else(|| self.temporal_reason(&reading, decision?));
         let has_short_reason = special_reason.is_none() && holds.is_some() && !reading.is_undefined;
         let labs = self.source.scenario.labs;
+        let earlier = self.earlier_violation(&reading);
         Verdict {
             text: self.expectation.text.clone(),
             span: self.expectation.span,
@@ -96,7 +100,12 @@ impl VerdictInput<'_> {
             holds,
             reason: special_reason.unwrap_or_else(|| self.plain_reason(&reading, holds)),
             short_reason: has_short_reason.then(|| describe_assertion(labs, self.assertion)),
-            measured: String::from(self.earlier_violation(&reading).unwrap_or(&reading.measured)),
+            measured: earlier.map_or(reading.measured, |earlier| earlier.text.clone()),
+            operands: Operands {
+                values: earlier.map_or(reading.values, |earlier| earlier.values.clone()),
+                remarks: reading.remarks,
+                ..Operands::of(&self.expectation.assertion)
+            },
             at: decision.map(|decision| decision.at),
             evidence: self.evidence(decision),
             basis,
@@ -117,15 +126,15 @@ impl VerdictInput<'_> {
         if no_samples_reason.is_none() && !self.is_settled() {
             no_samples_reason = self.unknown_value_reason();
         }
-        let mut measured = match (holds, no_samples_reason) {
-            (None, Some(_)) => String::from("no samples"),
-            _ => assertion::format_measurement(self.source, self.assertion, self.resolved),
+        let Measurement { text, values } = match (holds, no_samples_reason) {
+            (None, Some(_)) => Measurement { text: "no samples".into(), values: Vec::new() },
+            _ => assertion::measure(self.source, self.assertion, self.resolved),
         };
-        for remark in self.unchecked_remarks().into_iter().chain(self.pacing_remark()) {
-            measured = format!("{measured}; {remark}");
-        }
+        let remarks =
+            Vec::from_iter(self.unchecked_remarks().into_iter().chain(self.pacing_remark()));
+        let measured = remarks.iter().fold(text, |text, remark| format!("{text}; {remark}"));
         let is_undefined = holds.is_none() && no_samples_reason.is_none() && !is_decided_by_past;
-        Reading { holds, is_undefined, no_samples_reason, measured }
+        Reading { holds, is_undefined, no_samples_reason, measured, values, remarks }
     }
 
     /// Says so if a temporal operator has not seen every state.
@@ -485,9 +494,9 @@ impl VerdictInput<'_> {
 
     /// The measurement at the first violation, if it says more than the current one. An invariant
     /// that is still violated is described as it is now.
-    fn earlier_violation(&self, reading: &Reading) -> Option<&str> {
+    fn earlier_violation(&self, reading: &Reading) -> Option<&Measurement> {
         let is_informative = self.resolved.is_none() || reading.holds == Some(true);
-        self.first_violation.filter(|measured| is_informative && *measured != reading.measured)
+        self.first_violation.filter(|earlier| is_informative && earlier.text != reading.measured)
     }
 
     /// The reason for a verdict that an earlier state decided, and that the current measurement
@@ -496,7 +505,7 @@ impl VerdictInput<'_> {
         let at = Duration(decision.at.0);
         let past = match self.monitor.operator() {
             TemporalOperator::Always => {
-                format!("Measured {} at {at}", self.earlier_violation(reading)?)
+                format!("Measured {} at {at}", self.earlier_violation(reading)?.text)
             }
             TemporalOperator::Sometimes if decision.holds && reading.holds != Some(true) => {
                 format!("Satisfied at {at}")

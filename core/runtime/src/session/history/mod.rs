@@ -32,6 +32,7 @@ mod window;
 pub(super) use monitor::{HistoryMonitor, SHORT_RUN_END};
 pub(super) use whole::HistoryChecker;
 
+use super::Operands;
 use super::expectations::{undecided_reason, untracked_recovery};
 use super::run::Run;
 use super::view_model::{Verdict, VerdictBasis};
@@ -236,6 +237,7 @@ pub(super) fn verdict_at_end(
         text: expectation.text.clone(),
         span: expectation.span,
         negated: expectation.negated,
+        operands: Operands::of(&expectation.assertion),
         reason: String::from("Linearizability is checked when the run ends."),
         ..Verdict::default()
     };

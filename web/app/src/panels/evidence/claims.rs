@@ -5,6 +5,7 @@ use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_runtime::scenario::evidence::{Claim, Scope};
 use shardlab_runtime::scenario::{MetricName, Scenario};
+use shardlab_runtime::session::history::LINEARIZABLE;
 use shardlab_ui::player::session::{MetricView, Number, Outcome, Session};
 use shardlab_worker::parameter_sweep::VariantResult;
 
@@ -103,7 +104,7 @@ fn verdict(Finding { verdict, sentence, .. }: &Finding) -> MeasuredClaim {
     let account = rest.filter(|rest| rest.contains(' ')).unwrap_or(&*verdict.measured);
     // The measurement of a history only counts it, whereas the reason names the offending read.
     let account =
-        if account.ends_with("not linearizable") { verdict.reason.as_str() } else { account };
+        if verdict.operands.keyword == LINEARIZABLE { verdict.reason.as_str() } else { account };
     let detail = Some(readable(account))
         .filter(|detail| outcome == Outcome::ExpectedViolation && !sentence.contains(detail));
     MeasuredClaim::Verdict { outcome, sentence, detail }

@@ -3,6 +3,7 @@
 //! Holding a frame is not a mode. Its highlights show whenever playback is paused at its moment, so
 //! a shared link restores them, and any seek removes them.
 
+use shardlab_runtime::session::history::LINEARIZABLE;
 use std::time::Duration;
 
 use leptos::prelude::*;
@@ -34,7 +35,7 @@ pub(super) fn frame(session: &Session) -> Option<Frame> {
     }
     let violation = leading_violation(session);
     let is_history =
-        violation.as_ref().is_some_and(|verdict| verdict.text.contains("linearizable"));
+        violation.as_ref().is_some_and(|verdict| verdict.operands.keyword == LINEARIZABLE);
     let event = violation
         .filter(|_| spec.at.is_none() && !is_history)
         .and_then(|verdict| session.event(*verdict.evidence.iter().max()?));

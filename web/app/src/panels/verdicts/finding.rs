@@ -14,6 +14,7 @@
 //! three hold and nothing else fails, they are the highlights.
 
 use serde::Serialize;
+use shardlab_base::number::{DisplayUnit, Number};
 use shardlab_layout::verdict::subject::Clusters;
 use shardlab_layout::verdict::{Check, Condition, Definition, Operand, Quantifier, Status};
 use shardlab_layout::wording::{group_digits, readable};
@@ -22,7 +23,7 @@ use shardlab_runtime::scenario::keywords::{find_invariant, find_metric};
 use shardlab_runtime::scenario::{
     Assertion, Comparison, Expectation, Expected, MetricName, TemporalQuantifier,
 };
-use shardlab_ui::player::session::{Outcome, Session, Verdict, VerdictBasis};
+use shardlab_ui::player::session::{Operands, Outcome, Session, Verdict, VerdictBasis};
 use shardlab_ui::player::stage_mode::is_design;
 
 const MAX_HIGHLIGHTS: usize = 3;
@@ -41,7 +42,6 @@ pub struct Finding {
     pub(super) is_invariant: bool,
     /// One of `DESIGN_ROLES`. Set only if all three hold and no other expectation has failed.
     pub(super) role: Option<&'static str>,
-    keyword: String,
     priority: Priority,
 }
 
@@ -88,7 +88,6 @@ fn describe_verdicts(session: &Session, verdicts: &[Verdict]) -> Vec<Finding> {
             sentence: check.sentence(),
             is_invariant: check.condition.is_none(),
             role: if has_roles { DESIGN_ROLES.get(index).copied() } else { None },
-            keyword: check.operand.keyword.to_owned(),
             priority: priority(&check, expectation.is_none()),
             masked_sentence: Check { status: Status::Undecided, ..check }.sentence(),
         }
@@ -127,34 +126,30 @@ fn check<'a>(
     expectation: Option<&'a Expectation>,
     clusters: &Clusters<'_>,
 ) -> Check<'a> {
-    let invariant_operand = |keyword: &'a str, subject: Option<&str>| Operand {
-        keyword,
-        definition: find_invariant(labs, keyword).map(Definition::Invariant),
-        subject: clusters.subject(subject),
-    };
     let metric_operand = |name: &'a MetricName| Operand {
         keyword: &name.keyword,
         definition: find_metric(labs, &name.keyword).map(Definition::Metric),
         subject: clusters.subject(name.subject.as_deref()),
     };
-    let (operand, condition) = match expectation.map(|expectation| &expectation.assertion) {
-        Some(Assertion::Invariant(keyword, subject)) => {
-            (invariant_operand(keyword, subject.as_deref()), None)
-        }
-        Some(Assertion::Metric { metric, comparison, expected }) => {
-            let other = match expected {
-                Expected::Metric(other) => Some(metric_operand(other)),
-                Expected::Number(_) | Expected::Range(..) => None,
-            };
-            let condition = Condition { relation: relation(*comparison), other };
-            (metric_operand(metric), Some(condition))
-        }
-        // An implicit expectation reads `keyword` or `keyword(cluster)`.
-        None => {
-            let mut parts = verdict.text.split(['(', ')']);
-            (invariant_operand(parts.next().unwrap_or_default(), parts.next()), None)
-        }
-    };
+    let Operands { keyword, subject, values, remarks } = &verdict.operands;
+    let definition = find_invariant(labs, keyword).map(Definition::Invariant);
+    let mut operand =
+        Operand { keyword, definition, subject: clusters.subject(subject.as_deref()) };
+    let mut condition = None;
+    if let Some(Assertion::Metric { comparison, expected, .. }) =
+        expectation.map(|expectation| &expectation.assertion)
+    {
+        let metric = find_metric(labs, keyword);
+        operand.definition = metric.map(Definition::Metric);
+        let unit = metric.map_or(DisplayUnit::Ratio, |metric| metric.unit);
+        let bound = |millionths: &i64| Number { millionths: *millionths, unit };
+        let (other, bounds) = match expected {
+            Expected::Metric(other) => (Some(metric_operand(other)), Vec::new()),
+            Expected::Number(constant) => (None, vec![bound(constant)]),
+            Expected::Range(low, high) => (None, vec![bound(low), bound(high)]),
+        };
+        condition = Some(Condition { relation: relation(*comparison), other, bounds });
+    }
     Check {
         text: &verdict.text,
         operand,
@@ -162,7 +157,9 @@ fn check<'a>(
         quantifier: expectation.map_or(Quantifier::AtEnd, quantifier),
         negated: verdict.negated,
         status: status(verdict),
-        measured: &verdict.measured,
+        finding: &verdict.measured,
+        values,
+        remarks,
     }
 }
 
@@ -184,7 +181,7 @@ fn quantifier(expectation: &Expectation) -> Quantifier {
         TemporalQuantifier::AtEnd => Quantifier::AtEnd,
         TemporalQuantifier::Always => Quantifier::Always,
         TemporalQuantifier::Sometimes => Quantifier::Sometimes,
-        TemporalQuantifier::Eventually(_) => Quantifier::Eventually,
+        TemporalQuantifier::Eventually(within) => Quantifier::Eventually(within),
     }
 }
 
@@ -199,7 +196,8 @@ fn status(verdict: &Verdict) -> Status {
 }
 
 fn priority(check: &Check<'_>, is_implicit: bool) -> Priority {
-    let is_guard = check.measured == "0" && check.operand.subject.cluster.is_none();
+    let is_zero = matches!(check.values, [value] if value.number == Some(Number::count(0)));
+    let is_guard = is_zero && check.operand.subject.cluster.is_none();
     match check.status {
         Status::Failed | Status::Undefined => Priority::Failure,
         Status::Untested | Status::Undecided => Priority::Inconclusive,
@@ -222,7 +220,8 @@ impl Finding {
     fn covers(&self, other: &Self) -> bool {
         // Two checks of the same metric or invariant may differ only in their subject. An invariant
         // has no value to compare, so its priority, which reflects its outcome, must suffice.
-        let is_same_check = self.keyword == other.keyword && self.priority == other.priority;
+        let is_same_check = self.verdict.operands.keyword == other.verdict.operands.keyword
+            && self.priority == other.priority;
         let has_same_value = self.is_invariant || self.verdict.measured == other.verdict.measured;
         // A violation such as "(19 stale reads)" already quotes the matching metric.
         let quotes_value = other.priority == Priority::Measurement
@@ -246,7 +245,7 @@ pub fn highlights(mut findings: Vec<Finding>) -> Vec<Finding> {
     // stable and puts `false` first, so this moves counterparts ahead of the other passing checks.
     findings.sort_by_key(|finding| {
         let needs_attention = finding.priority <= Priority::Inconclusive;
-        let is_counterpart = finding.keyword == lead.keyword;
+        let is_counterpart = finding.verdict.operands.keyword == lead.verdict.operands.keyword;
         !(needs_attention || is_counterpart)
     });
     let mut length = lead.sentence.chars().count();

@@ -24,7 +24,7 @@ use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::session::{
-    Outcome, Session, Time, UntestedConjunct, Verdict, VerdictBasis,
+    Operands, Outcome, Session, Time, UntestedConjunct, Verdict, VerdictBasis,
 };
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
@@ -61,6 +61,7 @@ pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
     Verdict {
         holds: None,
         measured: String::new(),
+        operands: Operands { values: Vec::new(), ..verdict.operands },
         reason: "Decided later in the run.".to_owned(),
         short_reason: None,
         at: None,

@@ -119,8 +119,6 @@ fn broken_invariant(session: &Session, Finding { verdict, sentence, .. }: Findin
     let last_evidence =
         verdict.evidence.iter().max().and_then(|seq| session.trace().get_cached(*seq));
     let is_dated_late = decided >= session.end() || session.is_endless();
-    // Durability breaks as soon as an acknowledged write is on no disk, before any crash loses it.
-    let sentence = sentence.replace("did not all survive", "were not all stored safely");
     Violation {
         micros: last_evidence.filter(|_| is_dated_late).map_or(decided, |event| event.at).0,
         label: "Violation",

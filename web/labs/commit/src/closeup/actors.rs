@@ -5,7 +5,7 @@
 //! A Raft group has one lifeline, which its present leader heads.
 
 use leptos::prelude::*;
-use shardlab_lab_commit::view::inspect::BankView;
+use shardlab_lab_commit::view::inspect::{BankRole, BankView};
 use shardlab_lab_commit::view::sequence::SequenceView;
 use shardlab_layout::picture::model::Node;
 use shardlab_ui::closeup::marks::machine_buttons;
@@ -46,7 +46,7 @@ pub(super) fn model(
         let pictogram = match shard {
             Some(_) => "database",
             None if node.is_client => "person",
-            None if node.name.ends_with("oracle") => "clock",
+            None if bank.role_of(&node.name) == Some(BankRole::Oracle) => "clock",
             None => "router",
         };
         let mut node = group_leader(bank, nodes, node).unwrap_or(node).clone();

@@ -8,6 +8,7 @@
 //! backward `skew` statements, and its allowed values are evenly spaced moments, one in each gap.
 
 use leptos::prelude::*;
+use shardlab_lab_ids::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::closeup::{PictureInput, PictureInputs};
 use shardlab_ui::player::Player;
@@ -19,17 +20,6 @@ struct Bar {
     /// The total of the earlier corrections in the same gap.
     offset_millis: u32,
     millis: u32,
-}
-
-/// The amounts of the statements such as `at 1.5s skew n1 -800ms`, in the order of their lines.
-fn setbacks(scenario: &str) -> Vec<u32> {
-    let amount = |line: &str| -> Option<u32> {
-        line.split_whitespace().next_back()?.strip_circumfix('-', "ms")?.parse().ok()
-    };
-    let statements = scenario
-        .lines()
-        .map(|line| line.split_once('#').map_or(line, |(before_comment, _)| before_comment));
-    statements.filter(|line| line.contains(" skew ")).filter_map(amount).collect()
 }
 
 /// The distance between the first two of `moments`, such as `1.5s` and `2.5s`.
@@ -54,7 +44,8 @@ pub(super) fn gaps(player: Player) -> Option<AnyView> {
     let input = PictureInputs::from_context().find("corrections")?.clone();
     let gap_millis = gap_millis(&input.allowed)?;
     let (items, moments) = (input.items, input.allowed.clone());
-    let bars = Memo::new(move |_| arrange(&setbacks(&player.text.read()), &items.get(), &moments));
+    let setbacks = player.watch_text(view_model::clock_setbacks);
+    let bars = Memo::new(move |_| arrange(&setbacks.read(), &items.get(), &moments));
     let total = move || bars.read().iter().map(|bar| bar.millis).sum::<u32>().max(1).to_string();
     let slots = (1..=input.allowed.len()).map(|number| {
         let title = format!("ID {number} → ID {}", number + 1);
@@ -100,10 +91,8 @@ mod tests {
 
     #[wasm_bindgen_test]
     fn corrections_line_up_within_their_gaps() {
-        let scenario = "at 0s skew n1 900ms\nat 2s skew n1 -500ms\nat 1s skew n1 -300ms\n\
-                        at 2s skew n1 -100ms";
         let moments = ["1s", "2s"].map(str::to_owned);
-        let bars = arrange(&setbacks(scenario), &["2s", "1s", "2s"].map(str::to_owned), &moments);
+        let bars = arrange(&[500, 300, 100], &["2s", "1s", "2s"].map(str::to_owned), &moments);
         assert_eq!(bars[1], Bar { gap: 0, offset_millis: 0, millis: 300 });
         assert_eq!(bars[2], Bar { gap: 1, offset_millis: 500, millis: 100 });
     }

@@ -9,7 +9,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid, GridRow};
+use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid, GridRow, MergeStep};
 
 use super::grid::hue;
 use super::{Closeup, sketch};
@@ -60,9 +60,9 @@ fn contents(model: &CloseupView) -> Option<AnyView> {
             group_totals(&rows, &result.rows)?
         }
         [_, "sum" | "count"] => return None,
-        [_] if statement.text.contains("distinct") => distinct_values(rows)?,
+        [_] if statement.merge.removes_duplicates => distinct_values(rows)?,
         _ if is_complete && has_same_columns => {
-            sorted_rows(&statement.text, &columns, rows, &result.rows)?
+            sorted_rows(&statement.merge, &columns, rows, &result.rows)?
         }
         _ => return None,
     };
@@ -136,16 +136,15 @@ fn distinct_values(mut rows: Vec<&GridRow>) -> Option<Vec<Entry>> {
 
 /// Lists the rows by the first column of the statement's `order by`, which must hold integers.
 fn sorted_rows(
-    statement: &str,
+    merge: &MergeStep,
     columns: &[&str],
     mut rows: Vec<&GridRow>,
     result: &[GridRow],
 ) -> Option<Vec<Entry>> {
-    let mut words = statement.split_once("order by ")?.1.split([' ', ',']);
-    let sort_key = words.next()?;
+    let sort_key = merge.sort_column.as_deref()?;
     let column = columns.iter().position(|name| *name == sort_key)?;
     rows.sort_by_key(|row| integer(row, column));
-    if words.next() == Some("desc") {
+    if merge.is_descending {
         rows.reverse();
     }
     let entry = |row: &GridRow| {
@@ -157,7 +156,7 @@ fn sorted_rows(
 
 #[cfg(test)]
 mod tests {
-    use super::{Entry, GridRow, group_totals, sorted_rows};
+    use super::{Entry, GridRow, MergeStep, group_totals, sorted_rows};
     use wasm_bindgen_test::wasm_bindgen_test;
 
     fn row(item: &str, total: i64) -> GridRow {
@@ -178,9 +177,13 @@ mod tests {
     #[wasm_bindgen_test]
     fn rows_are_sorted_as_numbers() {
         let (small, large) = (row("ink", 9), row("jam", 10));
-        let statement = "select * from orders order by total desc limit 1";
+        let merge = MergeStep {
+            sort_column: Some("total".into()),
+            is_descending: true,
+            ..MergeStep::default()
+        };
         let entries =
-            sorted_rows(statement, &["item", "total"], vec![&small, &large], &[row("jam", 10)]);
+            sorted_rows(&merge, &["item", "total"], vec![&small, &large], &[row("jam", 10)]);
         assert_eq!(entries, Some(vec![entry("10", false), entry("9", true)]));
     }
 }

@@ -67,24 +67,20 @@ fn key_ranges(session: &Session, cluster: usize) -> BTreeMap<String, String> {
     let mut ranges = BTreeMap::new();
     let Some(view) = view_model::cluster(session, cluster) else { return ranges };
     // A part may create a table of its own, such as a consumer's cursor, which a reader never sees.
-    let mut ranged = view.tables.iter().filter(|table| has_ranges(&table.sharding));
-    if !ranged.all(|table| session.text().contains(table.name.as_str())) {
+    let mut ranged = view.tables.iter().filter(|table| table.has_key_ranges).peekable();
+    if ranged.peek().is_none() || !ranged.all(|table| session.text().contains(table.name.as_str()))
+    {
         return ranges;
     }
     for group in &view.groups {
         let [shard] = group.shards[..] else { continue };
         let Some(shard) = view.shards.get(shard) else { continue };
         let text = shard.key_ranges.join(" or ");
-        if !text.is_empty() && !text.starts_with("hash") {
+        if !text.is_empty() {
             ranges.extend(group.replicas.iter().map(|node| (node.name.clone(), text.clone())));
         }
     }
     ranges
-}
-
-/// Whether a sharding rule, such as `by range of id`, assigns ranges or lists of keys to shards.
-fn has_ranges(rule: &str) -> bool {
-    rule.starts_with("by range") || rule.starts_with("by list")
 }
 
 /// The bound in microseconds of an expectation such as `p99 < 150ms`. An expectation about one

@@ -28,6 +28,8 @@ pub struct TableView {
     pub tenant_column: Option<String>,
     /// The declared sharding rule, such as `by hash of customer`.
     pub sharding: String,
+    /// The sharding rule assigns ranges or lists of keys to the shards, and not their hashes.
+    pub has_key_ranges: bool,
     /// The database system whose hash function is emulated, if any.
     pub vendor: Option<&'static str>,
     /// Indexed by shard ID; `None` if no running node has the shard.
@@ -98,6 +100,7 @@ fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
         tenant_column: tenant_column.and_then(|column| columns.get(*column)).cloned(),
         shard_key_candidates: columns,
         sharding: describe_sharding(table),
+        has_key_ranges: table.sharding.rule.is_ordered(),
         vendor: match table.sharding.rule.declared() {
             ShardingRule::Vendor(vendor, _) => Some(vendor.keyword()),
             _ => None,

@@ -9,6 +9,7 @@
 
 mod grid;
 mod lineage;
+mod merge;
 mod options;
 mod palette;
 mod preview;
@@ -20,6 +21,7 @@ mod wording;
 
 pub use grid::{ColumnLabel, Grid, GridRow, RowState};
 pub(super) use grid::{MAX_COLUMNS, abbreviate, format_cell};
+pub use merge::MergeStep;
 pub use palette::person_color;
 pub use preview::{preview, preview_moments};
 pub use recent::SETUP_CLIENT;
@@ -71,6 +73,7 @@ pub struct CloseupView {
 pub struct CurrentStatement {
     pub client: String,
     pub text: String,
+    pub merge: MergeStep,
     /// The shards that have been sent a request, whether or not they are drawn.
     pub asked_shards: BTreeSet<usize>,
     /// The gateway's reasons for asking those shards. Empty unless they are simple.
@@ -148,6 +151,7 @@ pub fn closeup_view(
     let statement = |execution: &Execution<'_>| CurrentStatement {
         client: wording::client_name(execution.client).into(),
         text: abbreviate(execution.text, MAX_STATEMENT_CHARS),
+        merge: MergeStep::of(execution.text).unwrap_or_default(),
         asked_shards: activity.asked_shards(),
         routes: scene.routes(execution.text, &calls),
         rows_sent: execution.is_join().then(|| activity.rows_sent()),
