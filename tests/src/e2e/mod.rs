@@ -244,6 +244,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     accessibility::works_zoomed,
     accessibility::fits_a_narrow_screen,
     overlap::text_does_not_overlap,
+    overlap::lesson_pictures_fit,
     accessibility::touch_targets_are_large_enough,
     accessibility::supports_forced_colors,
     robustness::prints_on_one_page,

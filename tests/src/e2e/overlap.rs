@@ -1,4 +1,4 @@
-//! Checks gallery scenarios for overlapping text at several viewport widths.
+//! Checks gallery scenarios and lessons for overlapping or clipped text at several viewport sizes.
 
 use std::path::Path;
 
@@ -10,7 +10,9 @@ use shardlab::scenario::parse;
 use super::{TestContext, ensure};
 use crate::paths;
 
-const FIND_OVERLAPS: &str = include_str!("overlap.js");
+const FIND_OVERLAPS: &str = concat!(include_str!("text_overlaps.js"), include_str!("overlap.js"));
+const CHECK_LESSON: &str =
+    concat!(include_str!("text_overlaps.js"), include_str!("lesson_pictures.js"));
 
 /// Scenarios rotate through these widths.
 const WIDTHS: [u32; 7] = [320, 1024, 390, 1280, 768, 1440, 2560];
@@ -80,4 +82,24 @@ pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), Str
         overlaps.is_empty(),
         format!("{} overlapping text pairs:\n{}", overlaps.len(), overlaps.join("\n")),
     )
+}
+
+/// Visits every beat and task of every lesson, on a small laptop and on a phone. Set `LESSON` to a
+/// part of a name to check fewer.
+pub(super) fn lesson_pictures_fit(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let wanted = std::env::var("LESSON").unwrap_or_default();
+    ctx.reset()?;
+    let mut defects = Vec::new();
+    for file in paths::files(&paths::root().join("static/course/lessons")) {
+        let lesson = format!("lessons/{}", file.file_stem().unwrap_or_default().display());
+        for [width, height] in
+            [[1366, 657], [390, 664]].into_iter().filter(|_| lesson.contains(&wanted))
+        {
+            let args = [json!(ctx.address), json!(lesson), json!(width), json!(height)];
+            let found = ctx.window.run_async(CHECK_LESSON, &args)?;
+            ctx.page_started = true;
+            defects.extend(found.as_array().into_iter().flatten().map(ToString::to_string));
+        }
+    }
+    ensure(defects.is_empty(), format!("{} defects:\n{}", defects.len(), defects.join("\n")))
 }

@@ -32,6 +32,7 @@ pub mod key_map;
 pub mod load_distribution;
 pub mod matrix;
 pub mod pacing;
+pub mod palette;
 pub mod picture;
 pub mod placement_analysis;
 pub mod placement_comparison;

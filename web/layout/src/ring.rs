@@ -9,6 +9,7 @@
 
 mod spread;
 
+use crate::palette::HUES;
 use std::f64::consts::TAU;
 use std::fmt::Write as _;
 
@@ -194,9 +195,6 @@ pub fn push_spoke(
     let [x1, y1, x2, y2] = [from.x, from.y, to.x, to.y].map(format_px);
     let _ = write!(path, "M{x1} {y1}L{x2} {y2}");
 }
-
-/// Size of the node color palette.
-pub const HUES: usize = 12;
 
 /// One path per hue, for large clusters. Empty if slices average less than a pixel.
 #[must_use]

@@ -5,6 +5,7 @@
 //! [`shardlab_layout::strip`].
 
 use leptos::prelude::*;
+use shardlab_layout::palette::hue_color;
 
 use super::timeline::actions::watch_actions;
 use super::timeline::coarse_time;
@@ -16,8 +17,6 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{ActivityBucket, Session, Time};
 use shardlab_ui::widgets::transient_list::positional_list;
 
-/// The style sheet defines the colors `--node-1` to `--node-12`.
-const PALETTE_SIZE: usize = 12;
 /// An example with fewer requests is about the single ones, and their rate would mean nothing.
 const MIN_SCRIPTED_REQUESTS: u64 = 40;
 /// The room that the label of the offered load needs after the end of its line, in pixels.
@@ -33,7 +32,7 @@ struct PlottedCluster {
 
 impl PlottedCluster {
     fn color(&self) -> String {
-        format!("var(--node-{})", self.index % PALETTE_SIZE + 1)
+        hue_color(self.index)
     }
 }
 
@@ -47,7 +46,7 @@ fn plotted_clusters(session: &Session) -> Vec<PlottedCluster> {
     if plotted.is_empty() && declares_traffic(session) { all } else { plotted }
 }
 
-fn declares_traffic(session: &Session) -> bool {
+pub(crate) fn declares_traffic(session: &Session) -> bool {
     session.scenario().statements.iter().any(|statement| match &statement.command {
         Command::Traffic(_) => true,
         Command::Lab(command) => command.keyword == "workload",

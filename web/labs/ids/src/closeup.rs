@@ -14,7 +14,7 @@ mod timeline;
 
 use leptos::prelude::*;
 use shardlab_lab_ids::view::view_model::{IdOrder, IdView};
-use shardlab_layout::picture::model::hue_color;
+use shardlab_layout::palette::hue_color;
 use shardlab_ui::closeup::marks::{highlights_node, highlights_part};
 use shardlab_ui::closeup::publish_name_colors;
 use shardlab_ui::player::Target;

@@ -5,6 +5,7 @@
 
 use leptos::either::Either;
 use leptos::prelude::*;
+use shardlab_layout::palette::hue_color;
 use web_sys::Event;
 
 use shardlab_ids::timestamp::format_timestamp;
@@ -21,9 +22,6 @@ const EXAMPLES: [(&str, &str); 5] = [
     ("Snowflake", "1541815603606036480"),
     ("Instagram", "1387263000000005002"),
 ];
-
-/// The style sheet defines the colors `--node-1` to `--node-8`.
-const PALETTE_SIZE: usize = 8;
 
 /// A text field for an ID, and the decodings of its contents.
 #[component]
@@ -95,7 +93,7 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
     let bar_parts = decoded.fields.iter().enumerate().map(|(index, field)| {
         view! {
             <li class="bits-part" style=("flex-grow", field.bits.to_string())
-                style=("--hue", field_color(index))
+                style=("--hue", hue_color(index))
             >
                 <span>{if has_room_for_name(field) { field.name } else { "" }}</span>
             </li>
@@ -103,7 +101,7 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
     });
     let rows = decoded.fields.iter().enumerate().map(|(index, field)| {
         view! {
-            <div style=("--hue", field_color(index))>
+            <div style=("--hue", hue_color(index))>
                 <dt><i class="bits-legend"></i>{field.name}<small>{bit_range(field)}</small></dt>
                 <dd>{field.description.clone()}<code>{field_bits(field, id, total_bits)}</code></dd>
             </div>
@@ -116,10 +114,6 @@ fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
             <dl class="rows bits-rows">{rows.collect_view()}</dl>
         </details>
     }
-}
-
-fn field_color(index: usize) -> String {
-    format!("var(--node-{})", index % PALETTE_SIZE + 1)
 }
 
 /// A field's part of the bar fits its name if the field has more than 2 bits for every 5 letters.

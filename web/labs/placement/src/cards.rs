@@ -251,7 +251,7 @@ impl<'p> Machine<'p> {
 
     fn change_class(&self) -> String {
         let hue = self.newcomer().or(self.load).map_or(0, |load| node_hue(load.node) + 1);
-        format!("trailing placement-change placement-hue-{hue}")
+        format!("trailing placement-change hue-{hue}")
     }
 
     fn bar(&self, track: Rect, full_scale: f64) -> [Shape; 2] {
@@ -267,15 +267,11 @@ impl<'p> Machine<'p> {
         let direction = if now > before { "gained" } else { "lost" };
         [
             Shape::rect(
-                format!("placement-bar placement-hue-{hue}{emphasis}"),
+                format!("placement-bar hue-{hue}{emphasis}"),
                 Rect { width: now, ..track },
                 3.0,
             ),
-            Shape::rect(
-                format!("placement-{direction} placement-hue-{moved_hue}"),
-                difference,
-                3.0,
-            ),
+            Shape::rect(format!("placement-{direction} hue-{moved_hue}"), difference, 3.0),
         ]
     }
 }

@@ -12,6 +12,7 @@
 
 use shardlab_lab_placement::view::view_model::AnalysisView;
 use shardlab_layout::buckets::CAPTION_HEIGHT;
+use shardlab_layout::palette::{HUES, hue_color};
 use shardlab_layout::placement_analysis::{self as placement_layout, MAX_CELLS, RingZoom};
 use shardlab_layout::point::{Circle, Point, Rect, ring_angle};
 use shardlab_layout::ring;
@@ -350,13 +351,7 @@ pub fn index_of(placement: &AnalysisView, node: NodeId) -> Option<usize> {
 /// in `placement.nodes`, so that a node keeps its color when another one leaves.
 #[must_use]
 pub fn node_hue(node: NodeId) -> usize {
-    node.0 as usize % ring::HUES
-}
-
-/// A color of the palette, as a CSS variable reference.
-#[must_use]
-pub fn hue_color(hue: usize) -> String {
-    format!("var(--node-{})", hue + 1)
+    node.0 as usize % HUES
 }
 
 /// The node's color, as a CSS variable reference.

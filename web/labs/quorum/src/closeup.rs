@@ -8,6 +8,7 @@
 mod causality;
 mod tree;
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
@@ -16,7 +17,6 @@ use shardlab_lab_quorum::view::closeup::{
     StoredCopy, Tally, TallyState, VersionedValue,
 };
 use shardlab_lab_quorum::view::quorum_sets::ValueView;
-use shardlab_layout::picture::model::hue_color;
 use shardlab_layout::precision::Precision;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;

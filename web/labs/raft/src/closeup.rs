@@ -12,6 +12,7 @@ mod election;
 mod leases;
 mod overlap;
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
@@ -20,7 +21,6 @@ use shardlab_lab_raft::view::closeup::{
     self as model, GroupCloseup, LabelledEntry, ReplicaDetails, Topic,
 };
 use shardlab_lab_raft::view::view_model::{self, ReplicaView};
-use shardlab_layout::picture::model::hue_color;
 use shardlab_ui::player::session::NodeId;
 use shardlab_ui::player::{Player, Target};
 use shardlab_ui::replica_board::{

@@ -26,10 +26,10 @@ mod scene;
 pub mod terms;
 
 use leptos::prelude::*;
+use shardlab_layout::palette::hue_class;
 
 use shardlab_lab_raft as raft;
 use shardlab_lab_raft::view::view_model::{self, ReplicaView};
-use shardlab_layout::picture::model::hue_class;
 use shardlab_ui::lab::{LabUi, Panel, PlottedMetric, StageContext, StageLayers, TimelineLane};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;

@@ -8,6 +8,7 @@
 //! A ring can have thousands of arcs, but they change only with the placement. The snapshot is
 //! therefore reduced to a `Topology`, and the paths are built again only when that has changed.
 
+use shardlab_layout::palette::hue_class;
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
 
@@ -29,11 +30,6 @@ const MAX_SAMPLED_KEYS: usize = 240;
 const DENSE_SLICE_COUNT: usize = 160;
 /// Above this count, the machines of one color share a path.
 const MAX_SEPARATE_OWNERS: usize = 150;
-
-/// The CSS class that gives the machine with this index its color.
-pub(crate) fn hue_class(index: usize) -> String {
-    format!("node-hue-{}", index % ring::HUES + 1)
-}
 
 /// The division of the key space. An owner is an index into `storage_ids`.
 #[derive(Clone, PartialEq)]

@@ -1,6 +1,7 @@
 //! Lays out everything in the picture except the ring: the texts, the clients, a column with a bar
 //! of data for each machine, the ribbons of requests above the columns, and the moved data below.
 
+use shardlab_layout::palette::hue_class;
 use shardlab_layout::picture::columns::{
     arrowhead, client_row, columns, fan, plain_caption, underpass,
 };
@@ -13,7 +14,6 @@ use shardlab_layout::point::Rect;
 use shardlab_layout::unit;
 
 use crate::areas::{Areas, EXPLAINED_HEADING_HEIGHT};
-use crate::band::hue_class;
 use crate::model::{Machine, RingModel, Summary};
 
 const LINE_HEIGHT: f64 = 18.0;

@@ -12,11 +12,11 @@ mod network_card;
 mod style;
 mod summary;
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
 use shardlab_lab_shards::view::closeup::{RequestState, StoreCloseup, store_closeup};
-use shardlab_layout::picture::model::hue_color;
 use shardlab_ui::closeup::{CloseupOptions, publish_message_labels, publish_name_colors};
 use shardlab_ui::player::Player;
 

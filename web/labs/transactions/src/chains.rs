@@ -10,9 +10,10 @@ use shardlab_lab_transactions::check::history::TransactionStatus;
 use shardlab_lab_transactions::view::inspect::{
     DatabaseView, RowVersionView, SnapshotView, VersionPosition,
 };
+use shardlab_layout::palette::hue_color;
 use shardlab_ui::player::{Player, Target};
 
-use super::chart::{hue, status_class};
+use super::chart::status_class;
 use super::story;
 
 /// Shows the latest `max_versions` of each row, and any older ones that a snapshot still sees.
@@ -96,7 +97,7 @@ fn version(
     let snapshots = snapshots.map(|snapshot| {
         let txn = &db.transactions[snapshot.transaction];
         view! {
-            <span class="snapshot-tag" data-role="snapshot" style=("--hue", hue(txn.session))>
+            <span class="snapshot-tag" data-role="snapshot" style=("--hue", hue_color(txn.session))>
                 {format!("▲ {} snapshot", txn.name)}
             </span>
         }
@@ -140,7 +141,7 @@ pub(crate) fn chip(db: &DatabaseView, row: usize, index: usize, collects_early: 
     };
     view! {
         <span class=format!("row-version {class}")
-            style=("--hue", writer.map_or("var(--text-muted)".to_owned(), |txn| hue(txn.session)))
+            style=("--hue", writer.map_or("var(--text-muted)".to_owned(), |txn| hue_color(txn.session)))
         >
             <b>{story::value(db, value)}</b>
             <small>{origin}</small>

@@ -13,6 +13,7 @@
 //!
 //! Lengths are in pixels. The crate root defines the terms.
 
+use shardlab_layout::palette::hue_color;
 use std::fmt::Write as _;
 
 use leptos::prelude::*;
@@ -31,8 +32,6 @@ const LANE_HEIGHT: u32 = 30;
 const LABEL_WIDTH: u32 = 64;
 const MAX_LABEL_CHARS: f64 = 8.0;
 const MIN_STEPS_SHOWN: u32 = 4;
-/// The style sheet defines the colors `--node-1` to `--node-8`.
-const PALETTE_SIZE: usize = 8;
 /// How far a transaction's bar extends beyond its first and last step.
 const SPAN_OVERHANG: u32 = 12;
 const SPAN_HEIGHT: u32 = 22;
@@ -102,11 +101,6 @@ pub(crate) fn Diagram(label: &'static str, children: Children) -> impl IntoView 
     view! { <div class="versions" tabindex="0" role="group" aria-label=label>{children()}</div> }
 }
 
-/// A session's color, as a CSS variable reference.
-pub(super) fn hue(session: usize) -> String {
-    format!("var(--node-{})", session % PALETTE_SIZE + 1)
-}
-
 pub(super) fn status_class(txn_status: TransactionStatus) -> &'static str {
     match txn_status {
         TransactionStatus::Open => "open",
@@ -125,7 +119,7 @@ fn span_view(span: &TxnSpanView, step_count: u32) -> impl IntoView + use<> {
     let top = lane_y(span.session) - SPAN_HEIGHT / 2;
     let class = format!("span {}", status_class(span.status));
     view! {
-        <rect class=class style=("--hue", hue(span.session)) x=left y=top width=width
+        <rect class=class style=("--hue", hue_color(span.session)) x=left y=top width=width
             height=SPAN_HEIGHT rx=corner_radius
         ></rect>
     }
@@ -141,7 +135,7 @@ fn version_chain(
     // A version that has not ended extends half a step past the latest step.
     let end_x = |until: Option<u32>| until.map_or(step_x(step_count) - STEP_WIDTH / 2, step_x);
     let versions = row.versions.iter().map(|version| {
-        let color = version.writer.map(|writer| hue(db.transactions[writer].session));
+        let color = version.writer.map(|writer| hue_color(db.transactions[writer].session));
         let VersionExtent { left, right, class } = version_extent(version, end_x);
         let value = version.value.map_or_else(|| "∅".to_owned(), |value| value.to_string());
         let is_committed = version.status == TransactionStatus::Committed;
@@ -226,7 +220,7 @@ fn step_mark(
     };
     view! {
         {wait_line}
-        <path class=line_class style=("--hue", hue(step.session)) d=lines></path>
+        <path class=line_class style=("--hue", hue_color(step.session)) d=lines></path>
         <text class=class x=center_x y=center_y + 4>{symbol}</text>
     }
 }

@@ -15,6 +15,7 @@ mod verdict;
 mod waits;
 mod workload;
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
@@ -28,7 +29,6 @@ use shardlab_ui::closeup::{CloseupOptions, is_hidden};
 use shardlab_ui::picture::watch_nodes;
 use shardlab_ui::player::Player;
 
-use crate::chart::hue;
 use crate::{columns, story};
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
@@ -102,7 +102,7 @@ fn uses_ssi(db: &DatabaseView) -> bool {
 fn name_colors(db: &DatabaseView) -> BTreeMap<String, String> {
     let sessions = columns::names(db).into_iter().enumerate();
     let colors = sessions.flat_map(|(session, name)| {
-        [(name, hue(session)), (story::actor(db, session), hue(session))]
+        [(name, hue_color(session)), (story::actor(db, session), hue_color(session))]
     });
     colors.collect()
 }

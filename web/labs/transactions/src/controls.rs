@@ -12,10 +12,10 @@ use shardlab_lab_transactions::check::history::TransactionStatus;
 use shardlab_lab_transactions::system::message::StepResult;
 use shardlab_lab_transactions::system::step::SessionStep;
 use shardlab_lab_transactions::view::inspect::DatabaseView;
+use shardlab_layout::palette::hue_color;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Duration, PlannedStatement, Session};
 
-use super::chart::hue;
 use super::{columns, round, story};
 
 /// Playback advances this far after a step, which keeps the marks on the timeline apart.
@@ -252,7 +252,7 @@ impl SessionForm {
 
     fn card(self) -> AnyView {
         view! {
-            <div class="session-card" role="group" style=("--hue", hue(self.column))
+            <div class="session-card" role="group" style=("--hue", hue_color(self.column))
                 aria-label=format!("Session {}", self.name.get_value())
                 data-session=self.name.get_value()
             >

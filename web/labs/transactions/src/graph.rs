@@ -11,9 +11,8 @@
 //! Lengths are in pixels.
 
 use leptos::prelude::*;
+use shardlab_layout::palette::hue_color;
 use shardlab_layout::unit;
-
-use super::chart;
 
 const NODE_WIDTH: usize = 64;
 /// The distance between the centers of adjacent nodes.
@@ -61,7 +60,7 @@ pub(super) fn graph(
     let center_x = |index: usize| index * NODE_PITCH + NODE_WIDTH / 2 + 1;
     let boxes = nodes.iter().enumerate().map(|(index, GraphNode { name, session })| {
         view! {
-            <rect class="span" style=("--hue", chart::hue(*session))
+            <rect class="span" style=("--hue", hue_color(*session))
                 x=center_x(index) - NODE_WIDTH / 2 y=NODE_TOP width=NODE_WIDTH height=NODE_HEIGHT
                 rx="11"
             ></rect>

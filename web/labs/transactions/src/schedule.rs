@@ -13,6 +13,7 @@
 //! Everything is placed on one CSS grid, in which columns of sessions alternate with gutters for
 //! the arrows. Its rows are equally high, so an arrow finds its ends without measuring the page.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
@@ -22,7 +23,6 @@ use shardlab_lab_transactions::view::explain::witnesses;
 use shardlab_lab_transactions::view::inspect::DatabaseView;
 use shardlab_lab_transactions::{DependencyEdge, DependencyKind};
 
-use super::chart::hue;
 use super::labels::{self, StyledText};
 use super::{columns, round, story};
 
@@ -72,7 +72,7 @@ pub(crate) fn grid(db: &DatabaseView, contents: Grid<'_>) -> AnyView {
     let column_count = columns::names(db).len();
     let lanes = (0..column_count).map(|session| {
         view! {
-            <div class="schedule-lane" style=("--hue", hue(session))
+            <div class="schedule-lane" style=("--hue", hue_color(session))
                 style:grid-column=grid_column(session).to_string()></div>
         }
     });
@@ -95,7 +95,7 @@ pub(crate) fn grid(db: &DatabaseView, contents: Grid<'_>) -> AnyView {
 /// The heads of the columns, for a schedule without buttons.
 pub(crate) fn heads(db: &DatabaseView) -> AnyView {
     let head = |(session, name): (usize, String)| {
-        view! { <div class="session-card" style=("--hue", hue(session))><b>{name}</b></div> }
+        view! { <div class="session-card" style=("--hue", hue_color(session))><b>{name}</b></div> }
     };
     let heads = columns::names(db).into_iter().enumerate().map(head).collect_view();
     view! { <div class="schedule-heads" aria-hidden="true">{heads}</div> }.into_any()
@@ -150,7 +150,7 @@ fn card(
         _ => text,
     };
     view! {
-        <li class=class style=("--hue", hue(step.session))
+        <li class=class style=("--hue", hue_color(step.session))
             style:grid-area=format!("{} / {}", row + 1, grid_column(step.session))
         >
             <i>{number.map_or_else(|| "·".to_owned(), |number| number.to_string())}</i>

@@ -7,6 +7,7 @@
 //! A key's dot is always at its exact position. Chips and discs move aside when they would overlap,
 //! and a line then leads back to the position.
 
+use crate::palette::HUES;
 use std::collections::BTreeMap;
 use std::f64::consts::TAU;
 
@@ -339,8 +340,7 @@ impl Ring<'_> {
         let keys = &self.subject.map.keys;
         let mut paths: BTreeMap<Option<usize>, String> = BTreeMap::new();
         for key in keys.iter().step_by(keys.len().div_ceil(MAX_KEY_DOTS).max(1)) {
-            let hue =
-                self.subject.key_hue(key).filter(|_| !key.is_lost).map(|hue| hue % ring::HUES);
+            let hue = self.subject.key_hue(key).filter(|_| !key.is_lost).map(|hue| hue % HUES);
             // The hash also scatters the dots outwards, so that neighbors stay distinct.
             let offset = 13.0 + (key.position % 15) as f64;
             paths.entry(hue).or_default().push_str(&dot(self.at(ring_angle(key.position), offset)));

@@ -3,13 +3,13 @@
 //! Thousands of boxes would be slow and unreadable. The squares of one color form a single path,
 //! whose area still shows the owner's share.
 
+use crate::palette::HUES;
 use std::collections::BTreeMap;
 
 use shardlab_base::NodeId;
 
 use super::{Scene, Subject};
 use crate::point::{Point, Rect};
-use crate::ring::HUES;
 
 /// With more shards than this, one square stands for several.
 const MAX_CELLS: usize = 2_048;

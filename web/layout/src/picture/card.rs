@@ -3,11 +3,12 @@
 //! Each text has several wordings, and the longest that fits is shown. For example, a leader says
 //! `★ leader` above `49 requests/s` on a desktop, `★ 49/s` in a low row, and at least `★`.
 
+use crate::palette::hue_class;
 use std::cmp::Reverse;
 
 use super::LINE_HEIGHT;
 use super::grid::DETAIL_WIDTH;
-use super::model::{ClusterModel, Group, Node, Note, Shard, Tone, hue_class};
+use super::model::{ClusterModel, Group, Node, Note, Shard, Tone};
 use super::ribbon::is_stray;
 use super::scene::Card;
 use super::shape::{Shape, first_fitting, inset, shortened, text_width};

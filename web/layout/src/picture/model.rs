@@ -13,22 +13,6 @@ use crate::unit;
 
 /// A moved shard or a new leader stays marked for this long.
 pub const RECENT: Duration = Duration::seconds(10);
-/// The number of colors that distinguish shards.
-const HUE_COUNT: usize = 8;
-
-/// The CSS class that gives a shard its color, wherever it is stored.
-#[must_use]
-pub fn hue_class(shard: usize) -> String {
-    format!("picture-hue-{}", shard % HUE_COUNT + 1)
-}
-
-/// The color that [`hue_class`] gives a shard, as a CSS value.
-#[must_use]
-pub fn hue_color(shard: usize) -> String {
-    const PALETTE: [u8; HUE_COUNT] = [1, 2, 3, 4, 5, 7, 6, 9];
-    format!("var(--node-{})", PALETTE[shard % HUE_COUNT])
-}
-
 /// The lab-specific state of a cluster at one moment.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ClusterModel {

@@ -5,9 +5,10 @@
 //! the square root of its rate. Ribbons that share a node get evenly spaced slots on its edge, in
 //! the order of their other ends, which keeps them still and apart while the rates change.
 
+use crate::palette::hue_class;
 use std::collections::BTreeMap;
 
-use super::model::{ClusterModel, Flow, Node, hue_class};
+use super::model::{ClusterModel, Flow, Node};
 use super::route::{Port, Route};
 use super::scene::NodeBox;
 use super::shape::Shape;

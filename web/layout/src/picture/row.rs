@@ -7,9 +7,10 @@
 
 use super::LINE_HEIGHT;
 use super::grid::Grid;
-use super::model::{ClusterModel, Node, Note, Shard, Tone, hue_class};
+use super::model::{ClusterModel, Node, Note, Shard, Tone};
 use super::scene::Row;
 use super::shape::{Shape, first_fitting, inset, text_width};
+use crate::palette::hue_class;
 use crate::point::Rect;
 
 /// The room for a name such as `Shard 12`, if the label has only one line.

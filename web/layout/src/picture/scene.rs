@@ -4,6 +4,7 @@
 //! into the rest. It then adds a card for each replica, or a cell if the grid has no room for text.
 //! The parent module defines these terms.
 
+use crate::palette::hue_class;
 use std::collections::BTreeMap;
 
 use super::card::{Replica, Role};
@@ -11,7 +12,7 @@ use super::columns::arrowhead;
 use super::front::Front;
 use super::grid::{Demand, Grid, ZONE_LABEL_HEIGHT};
 use super::headline::{self, Headline};
-use super::model::{ClusterModel, Emphasis, Node, Tone, Transfer, hue_class};
+use super::model::{ClusterModel, Emphasis, Node, Tone, Transfer};
 use super::route::{Port, Route};
 use super::shape::{Shape, inset, push_rect};
 use super::{MARGIN, machine, ribbon, row};

@@ -6,7 +6,7 @@
 use leptos::prelude::*;
 use shardlab_course::diagram::{DiagramArrow, DiagramBox};
 use shardlab_course::{Beat, Section};
-use shardlab_layout::picture::model::hue_color;
+use shardlab_layout::palette::hue_color;
 
 /// `None` unless the beat with this index is told on a diagram.
 pub(super) fn view(section: &'static Section, beat: usize) -> Option<AnyView> {

@@ -11,6 +11,7 @@
 
 mod blocks;
 mod diagram;
+mod fit;
 mod interview;
 mod navigation;
 pub(crate) mod picture;

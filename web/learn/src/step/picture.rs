@@ -122,8 +122,10 @@ pub(super) fn stage(run: Run) -> AnyView {
     let console_open = RwSignal::new(run.view.get_untracked() == View::Console);
     Effect::new(move || console_open.set(run.view.get() == View::Console));
     provide_context(ConsoleOpen(console_open));
+    let stage = NodeRef::new();
+    super::fit::grow_to_fit(stage);
     view! {
-        <div class="learn-stage stage-side" class:has-console=console_open>
+        <div class="learn-stage stage-side" node_ref=stage class:has-console=console_open>
             <div class="stage-view">{untrack(|| drawing(player))}</div>
         </div>
     }

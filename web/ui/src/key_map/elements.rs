@@ -3,7 +3,7 @@
 
 use leptos::prelude::*;
 use shardlab_layout::key_map::{Action, Mark, Stroke};
-use shardlab_layout::picture::model::hue_color;
+use shardlab_layout::palette::hue_color;
 
 use super::Controls;
 use crate::player::SelectedItem;

@@ -6,6 +6,7 @@
 mod elements;
 mod slider;
 
+use shardlab_layout::palette::hue_color;
 use shardlab_runtime::scenario::{Assertion, Comparison, Expectation, Expected};
 use std::collections::BTreeMap;
 
@@ -14,7 +15,7 @@ use leptos::prelude::*;
 use shardlab_layout::key_map::{
     Choice, Input, KeyMap, OPTIONAL_PARTS, Scene, Subject, key_hue, lay_out,
 };
-use shardlab_layout::picture::model::{Note, Tone, hue_color};
+use shardlab_layout::picture::model::{Note, Tone};
 use shardlab_runtime::scenario::evidence::Target;
 
 use crate::closeup::{CloseupOptions, PictureInputs, publish_name_colors};

@@ -10,6 +10,7 @@ pub mod heat_map;
 
 use leptos::html;
 use leptos::prelude::*;
+use shardlab_layout::palette::{HUES, hue_class};
 use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent, MouseEvent, PointerEvent};
 
@@ -39,12 +40,10 @@ const FINE_CURSOR_STEPS: f64 = 60.0;
 const COARSE_CURSOR_STEPS: f64 = 10.0;
 const VERTICAL_CURSOR_STEP_PX: f64 = 12.0;
 
-/// Number of series colors. Further series reuse them with dashed lines.
-const PALETTE_SIZE: usize = 8;
-
+/// Once the colors repeat, the lines are dashed.
 fn line_class(color: usize) -> String {
-    let dashed = if color < PALETTE_SIZE { "" } else { " dashed" };
-    format!("chart-line hue-{}{dashed}", color % PALETTE_SIZE + 1)
+    let dashed = if color < HUES { "" } else { " dashed" };
+    format!("chart-line {}{dashed}", hue_class(color))
 }
 
 /// Truncates a series name to fit the right margin. A name such as `baseline, seed 2` (a cluster

@@ -3,6 +3,7 @@
 //! The *stage mode* selects what is shown there: the nodes, a diagram of their messages, the
 //! history of client operations, or the results.
 
+use crate::lab::strip::declares_traffic;
 use leptos::prelude::*;
 
 use super::state::PageState;
@@ -146,7 +147,10 @@ pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
     });
     let has_messages = player
         .watch_text(move |session| player.labs.used_by(session).any(|lab_ui| lab_ui.has_messages));
-    let has_closeup = player.watch_text(move |session| has_closeup(player.labs, session));
+    // A close-up spells out every value and message, which nobody could read under generated traffic.
+    let has_closeup = player.watch_text(move |session| {
+        has_closeup(player.labs, session) && !session.is_endless() && !declares_traffic(session)
+    });
     let has_load = player.watch_text(move |session| has_load_picture(player.labs, session));
     let button = move |role: &'static str, mode: StageMode| {
         let label = move || match mode {
@@ -158,7 +162,8 @@ pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
             StageMode::Results => "Results",
         };
         let hidden = move || match mode {
-            StageMode::Closeup => !has_closeup.get(),
+            // An old link may still ask for the close-up.
+            StageMode::Closeup => !has_closeup.get() && player.stage_mode.get() != mode,
             StageMode::Load => !has_load.get(),
             StageMode::Messages => !has_machines.get() && !has_messages.get(),
             StageMode::History => !has_machines.get(),

@@ -7,12 +7,12 @@
 use leptos::prelude::*;
 use shardlab_lab_commit::view::inspect::{BankRole, BankView};
 use shardlab_lab_commit::view::sequence::SequenceView;
+use shardlab_layout::palette::hue_color;
 use shardlab_layout::picture::model::Node;
 use shardlab_ui::closeup::marks::machine_buttons;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
 
-use super::machines::hue;
 use crate::heads::groups;
 use crate::sequence::Columns;
 
@@ -62,7 +62,7 @@ pub(super) fn model(
             is_observer,
             node,
             pictogram,
-            color: shard.map_or_else(|| "var(--text-secondary)".to_owned(), |index| hue(index + 1)),
+            color: shard.map_or_else(|| "var(--text-secondary)".to_owned(), hue_color),
             left: columns.x(column) * 100.0 / width,
         })
     });

@@ -8,12 +8,13 @@ use leptos::prelude::*;
 use shardlab_lab_commit::view::closeup::BankDetails;
 use shardlab_lab_commit::view::closeup::evidence::{AuditProgress, AuditView};
 use shardlab_lab_commit::view::inspect::{BankNodeView, BankView};
+use shardlab_layout::palette::hue_color;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 use shardlab_ui::views::display::short_name;
 
 use super::dollars;
-use super::machines::{MAX_SHARDS, hue};
+use super::machines::MAX_SHARDS;
 use crate::wording::AccountNames;
 
 /// The progress of the audit on the shard with these replicas; `None` if it has not been asked.
@@ -70,7 +71,7 @@ pub(super) fn card(
             Some(AuditProgress::Waiting) => "waiting…".to_owned(),
             _ => "?".to_owned(),
         };
-        let (plus, color) = ((number > 1).then_some(" + "), hue(number));
+        let (plus, color) = ((number > 1).then_some(" + "), hue_color(number - 1));
         view! {
             {plus}<span class="bank-term" class:pending=is_pending style=("--hue", color)>{name}" "<b>{answer}</b></span>
         }

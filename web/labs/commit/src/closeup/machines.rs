@@ -5,6 +5,7 @@
 //! The cards are built from a plain model and updated in place, so the bars can move and the
 //! machines' buttons keep the keyboard focus.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
@@ -77,11 +78,6 @@ struct Overwrite {
     timestamp: String,
 }
 
-/// The color of a shard, counted from 1.
-pub(super) fn hue(shard: usize) -> String {
-    format!("var(--node-{shard})")
-}
-
 /// A shard's nodes and accounts take its color. An account that is split among shards has none.
 pub(super) fn name_colors(bank: &BankView, names: &AccountNames) -> BTreeMap<String, String> {
     let mut colors = BTreeMap::new();
@@ -93,7 +89,7 @@ pub(super) fn name_colors(bank: &BankView, names: &AccountNames) -> BTreeMap<Str
             .take(MAX_ACCOUNTS)
             .filter(|account| !is_share(bank, account))
             .map(|account| names.title(account.number));
-        colors.extend(nodes.chain(accounts).map(|name| (name, hue(number))));
+        colors.extend(nodes.chain(accounts).map(|name| (name, hue_color(number - 1))));
     }
     colors
 }
@@ -219,7 +215,11 @@ fn card(Scene { player, observer, .. }: Scene, card: ReadSignal<Card>) -> AnyVie
     let is_highlighted = move || {
         card.read().shard.is_some_and(|shard| player.is_highlighted(&Target::Shard(shard as u64)))
     };
-    let color = move || card.read().shard.map_or_else(|| "var(--text-secondary)".to_owned(), hue);
+    let color = move || {
+        card.read()
+            .shard
+            .map_or_else(|| "var(--text-secondary)".to_owned(), |number| hue_color(number - 1))
+    };
     view! {
         <div class="closeup-card bank-card" style=("--hue", color) data-evidence=is_highlighted
             class:observer=move || observer.get().is_some_and(|name| name == card.read().name)

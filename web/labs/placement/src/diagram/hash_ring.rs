@@ -11,6 +11,7 @@
 use leptos::either::Either;
 use leptos::prelude::*;
 use shardlab_lab_placement::view::view_model::{self, AnalysisView};
+use shardlab_layout::palette::HUES;
 use shardlab_layout::point::{Circle, Point, Rect, format_px, ring_angle};
 use shardlab_layout::ring::{self, RingSlice};
 use shardlab_layout::ring_layout::RingGeometry;
@@ -319,7 +320,7 @@ fn arcs(
 /// Slices that are too short to see are skipped until they add up to a pixel, and are then drawn as
 /// one arc in the hue of the last. This relies on each slice starting where the previous one ends.
 fn merged_arc_paths(slices: &[RingSlice], node_ids: &[NodeId], band: Band) -> Vec<String> {
-    let mut paths = vec![String::new(); ring::HUES];
+    let mut paths = vec![String::new(); HUES];
     // The angle up to which the ring has been drawn.
     let mut drawn_until = slices.first().map_or(0.0, |slice| slice.start);
     for slice in slices {
@@ -340,11 +341,11 @@ fn key_dots(
     band_width: f64,
 ) -> impl IntoView + use<> {
     // One path per hue for unmoved keys, then one per hue for moved keys.
-    let mut paths = vec![String::new(); 2 * ring::HUES];
+    let mut paths = vec![String::new(); 2 * HUES];
     for key in keys {
         let point = geometry.ring_point(key.position, band_width / 2.0 + DOT_INSET);
         if geometry.contains(point) {
-            let path_offset = if key.node == key.previous_node { 0 } else { ring::HUES };
+            let path_offset = if key.node == key.previous_node { 0 } else { HUES };
             // A line of length zero (`h0`) is drawn as a dot.
             paths[path_offset + node_hue(key.node)] +=
                 &format!("M{} {}h0", format_px(point.x), format_px(point.y));
@@ -357,8 +358,8 @@ fn key_dots(
         ("placement-dots", "placement-dots moved")
     };
     let dots = |(index, path): (usize, String)| {
-        let class = if index < ring::HUES { unmoved_class } else { moved_class };
-        hue_path(class, index % ring::HUES, path, String::new())
+        let class = if index < HUES { unmoved_class } else { moved_class };
+        hue_path(class, index % HUES, path, String::new())
     };
     paths.into_iter().enumerate().filter(|(_, path)| !path.is_empty()).map(dots).collect_view()
 }

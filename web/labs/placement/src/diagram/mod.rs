@@ -14,15 +14,16 @@ mod zoom;
 use leptos::either::{Either, EitherOf5};
 use leptos::prelude::*;
 use shardlab_lab_placement::view::view_model::AnalysisView;
+use shardlab_layout::palette::{HUES, hue_color};
 use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_layout::ring_layout::RingGeometry;
-use shardlab_layout::{ring, unit};
+use shardlab_layout::unit;
 use shardlab_ui::player::session::NodeId;
 
 use self::hash_ring::ring_diagram;
 use self::ranges::range_bars;
 use self::slots::slot_map;
-use crate::geometry::{DiagramKind, Geometry, hue_color, node_hue};
+use crate::geometry::{DiagramKind, Geometry, node_hue};
 use crate::{StageState, svg_label};
 
 /// The approximate width of one character in a node's name.
@@ -219,5 +220,5 @@ pub(super) fn paths_by_hue(
     let draw = |hue: usize| {
         view! { <path class=class d=path(hue) style=("--hue", hue_color(hue))></path> }
     };
-    (0..ring::HUES).map(draw).collect_view()
+    (0..HUES).map(draw).collect_view()
 }

@@ -8,13 +8,13 @@
 //! a lane, and the style sheet turns those into positions, so that time can run downwards on a
 //! narrow stage.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
 use shardlab_lab_quorum::view::closeup::{
     self as model, CausalHistory, CausalOperation, ClearedBy, VersionedValue,
 };
-use shardlab_layout::picture::model::hue_color;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{NodeId, Role};
 use shardlab_ui::replica_board::{

@@ -7,6 +7,7 @@
 //! For example, if one of 64 leaves differs, the comparison looks at the root and at two children
 //! on each of the six levels below it. That makes 13 hashes instead of 64.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
@@ -14,7 +15,6 @@ use leptos::prelude::*;
 use shardlab_lab_quorum::system::replication::MerkleTree;
 use shardlab_lab_quorum::view::closeup::{self as model, TreeComparisons, tree_comparisons};
 use shardlab_lab_quorum::view::view_model::{MERKLE_LEAVES, MerkleDiffView, key_replicas};
-use shardlab_layout::picture::model::hue_color;
 use shardlab_layout::point::Point;
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, Target};

@@ -7,20 +7,14 @@
 
 use leptos::prelude::*;
 use shardlab_lab_sql::view::inspect::closeup::{ColumnLabel, Grid, GridRow, RowState};
+use shardlab_layout::palette::hue_color;
 use shardlab_ui::player::Target;
 
 use super::{Closeup, indexes, keys, sketch};
 
-/// The node palette, reordered so that the first colors differ from each other and from a highlight.
-const HUES: [u8; 12] = [1, 2, 3, 4, 12, 5, 6, 9, 7, 11, 8, 10];
-
-pub(super) fn row_color(color: usize) -> String {
-    format!("var(--node-{})", HUES[color % HUES.len()])
-}
-
 /// A row without a color is gray.
 pub(crate) fn hue(color: Option<usize>) -> String {
-    color.map_or_else(|| "var(--line-strong)".to_owned(), row_color)
+    color.map_or_else(|| "var(--line-strong)".to_owned(), hue_color)
 }
 
 pub(super) fn grids(closeup: Closeup, grids: &[Grid]) -> Vec<AnyView> {

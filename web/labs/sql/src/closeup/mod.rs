@@ -27,6 +27,7 @@ mod waits;
 
 use leptos::prelude::*;
 use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid, closeup_view, person_color};
+use shardlab_layout::palette::hue_color;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::closeup::{PictureInputs, is_hidden, publish_name_colors};
@@ -105,7 +106,7 @@ fn rows_picture(player: Player, cluster: usize) -> AnyView {
     let closeup = Closeup { player, model, visitors, inputs: StoredValue::new(inputs) };
     publish_name_colors(move || {
         let colors = model.read().name_colors.clone();
-        colors.into_iter().map(|(name, color)| (name, grid::row_color(color))).collect()
+        colors.into_iter().map(|(name, color)| (name, hue_color(color))).collect()
     });
     let shards = positional_list(
         move || model.read().shards.clone(),

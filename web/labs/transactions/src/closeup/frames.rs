@@ -10,10 +10,10 @@
 use leptos::prelude::*;
 use shardlab_lab_transactions::check::history::TransactionStatus;
 use shardlab_lab_transactions::view::inspect::DatabaseView;
+use shardlab_layout::palette::hue_color;
 use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 
-use crate::chart::hue;
 use crate::schedule::grid_column;
 
 /// The frames of the transactions that have a statement among the `shown` steps.
@@ -57,7 +57,7 @@ fn frame(
     let area = format!("{} / {} / {}", first_row + 1, grid_column(txn.session), last_row + 2);
     Some(
         view! {
-            <li class=class aria-hidden="true" style=("--hue", hue(txn.session)) style:grid-area=area
+            <li class=class aria-hidden="true" style=("--hue", hue_color(txn.session)) style:grid-area=area
                 data-evidence=is_highlighted></li>
         }
         .into_any(),

@@ -6,6 +6,7 @@
 //! For example, if Ann missed Bob's write and Bob missed Cyd's, the arrows lead from Ann through Bob
 //! to Cyd. Bob is then a *pivot*: he has a read-write dependency both coming in and going out.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
@@ -19,7 +20,6 @@ use shardlab_ui::player::Player;
 use super::arrows::missed_and_seen_writes;
 use super::statements::MAX_ROWS;
 use super::{cycle, shows_ssi_part, uses_ssi, verdict};
-use crate::chart::hue;
 use crate::schedule::latest_steps;
 
 /// The centers of the vertices, in the units of the drawing's `viewBox`.
@@ -135,7 +135,7 @@ fn successors(graph: &[Dependency], txn: usize) -> BTreeSet<usize> {
 fn order_title(db: &DatabaseView, order: &[usize]) -> AnyView {
     let turns = Vec::from_iter(order.iter().map(|session| {
         let name = capitalize(&db.sessions[*session]);
-        view! { " "<span class="txn-turn" style=("--hue", hue(*session))>{name}</span> }
+        view! { " "<span class="txn-turn" style=("--hue", hue_color(*session))>{name}</span> }
     }));
     view! { "Serial order:"{turns} }.into_any()
 }
@@ -234,7 +234,7 @@ fn vertex(
         }
     });
     view! {
-        <g class=class style=("--hue", hue(session)) transform=format!("translate({x} {y})")>
+        <g class=class style=("--hue", hue_color(session)) transform=format!("translate({x} {y})")>
             <circle class="txn-halo" class:stressed=is_stressed r="33"></circle>
             <circle r="27"></circle>
             <text>{capitalize(&db.sessions[session])}</text>

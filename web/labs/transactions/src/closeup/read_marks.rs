@@ -8,6 +8,7 @@
 //! For example, Ann's read of x leaves "Ann read" on that row. When Bob writes x, he finds her mark,
 //! and the database learns that Ann must come before Bob.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
@@ -19,7 +20,6 @@ use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 
 use super::statements::MAX_ROWS;
-use crate::chart::hue;
 use crate::schedule::latest_steps;
 
 /// The record of a session's read.
@@ -64,7 +64,7 @@ fn marks(
     let tags = marks.into_iter().map(|Mark { session, action }| {
         let text = format!("{} {action}", capitalize(&db.sessions[session]));
         view! {
-            <span class="txn-tag txn-read-mark" style=("--hue", hue(session)) data-evidence=is_highlighted>
+            <span class="txn-tag txn-read-mark" style=("--hue", hue_color(session)) data-evidence=is_highlighted>
                 {text}
             </span>
         }

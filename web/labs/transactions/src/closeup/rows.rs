@@ -7,6 +7,7 @@
 //! Once A finishes, no snapshot can read the 5. That version then shrinks to an empty slot, which
 //! stands for the space that garbage collection can reclaim.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeSet;
 
 use leptos::prelude::*;
@@ -19,7 +20,6 @@ use shardlab_ui::player::{Player, Target};
 
 use super::read_marks;
 use crate::chains::{chip, collects_early, is_current, version_in_snapshot};
-use crate::chart::hue;
 use crate::story;
 
 pub(super) const MAX_ROWS: usize = 4;
@@ -175,7 +175,7 @@ fn version(
         let session = db.transactions[snapshot.transaction].session;
         let name = &db.sessions[session];
         view! {
-            <span class="txn-tag txn-snapshot" data-pictogram="camera" style=("--hue", hue(session))
+            <span class="txn-tag txn-snapshot" data-pictogram="camera" style=("--hue", hue_color(session))
                 data-evidence=highlights_part(player, &format!("snapshot {name}"))
             >
                 {capitalize(name)}<span class="txn-detail">"'s snapshot"</span>{number}
@@ -235,7 +235,7 @@ fn lock_tag(player: Player, db: &DatabaseView, lock: &SessionLockView) -> AnyVie
     };
     view! {
         <span class="txn-tag txn-lock" class:waiting=!granted data-pictogram=pictogram
-            style=("--hue", hue(column))
+            style=("--hue", hue_color(column))
             data-evidence=highlights_part(player, &format!("lock {target}"))
         >
             {text}

@@ -12,6 +12,7 @@ use shardlab_lab_transactions::check::history::TransactionStatus;
 use shardlab_lab_transactions::system::message::{StepError, StepResult};
 use shardlab_lab_transactions::system::step::{RowPredicate, SessionStep};
 use shardlab_lab_transactions::view::inspect::{DatabaseView, SessionStepView};
+use shardlab_layout::palette::hue_color;
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::closeup::is_hidden;
 use shardlab_ui::closeup::marks::highlights_part;
@@ -21,7 +22,6 @@ use super::arrows::{Arrow, missed_and_seen_writes, missed_writes};
 use super::frames::frames;
 use super::verdict;
 use super::waits::{Wait, WaitState, waits};
-use crate::chart::hue;
 use crate::schedule::{self, Grid};
 use crate::{columns, labels, story};
 
@@ -100,7 +100,7 @@ fn head(player: Player, db: &DatabaseView, session: usize) -> AnyView {
         Some(TransactionStatus::Aborted) => ("fault", "✕ rolled back"),
     };
     view! {
-        <div class="txn-head" data-pictogram="person" style=("--hue", hue(session))
+        <div class="txn-head" data-pictogram="person" style=("--hue", hue_color(session))
             data-evidence=is_highlighted
         >
             <b>{capitalize(&name)}</b>" "<span class=class>{status}</span>
@@ -163,7 +163,7 @@ fn card(
                 style:grid-area=format!("{} / {column} / {}", row + 1, end_row + 2)
                 style=("--span", (end_row.abs_diff(row) + 1).to_string())
             ></li>
-            <li class=format!("txn-resumed {result_class}") style=("--hue", hue(step.session))
+            <li class=format!("txn-resumed {result_class}") style=("--hue", hue_color(step.session))
                 style:grid-area=format!("{} / {column}", end_row + 1) data-evidence=is_highlighted
             >
                 <i>{index + 1}</i>
@@ -177,7 +177,7 @@ fn card(
         (result_class, brief_result(db, step))
     };
     view! {
-        <li class=class style=("--hue", hue(step.session))
+        <li class=class style=("--hue", hue_color(step.session))
             style:grid-area=format!("{} / {column}", row + 1) data-evidence=is_highlighted
         >
             <i>{index + 1}</i>

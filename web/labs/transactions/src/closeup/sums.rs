@@ -6,6 +6,7 @@
 //! For example, x and y hold 50 each. If Ann reads x before Bob moves 10 from x to y, and reads y
 //! afterwards, she has seen 50 + 60 = 110, although the total was always 100.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
@@ -15,7 +16,6 @@ use shardlab_ui::closeup::marks::highlights_part;
 use shardlab_ui::player::Player;
 
 use super::rows::{MAX_ROWS, current_value};
-use crate::chart::hue;
 
 const MAX_REPORTS: usize = 3;
 
@@ -49,7 +49,7 @@ fn report(player: Player, db: &DatabaseView, session: usize) -> Option<AnyView> 
     let result = is_complete.then(|| format!(" = {sum}{mark}"));
     Some(
         view! {
-            <span class=class style=("--hue", hue(session)) data-evidence=highlights_part(player, "sum")>
+            <span class=class style=("--hue", hue_color(session)) data-evidence=highlights_part(player, "sum")>
                 {format!("{} counts ", capitalize(&db.sessions[session]))}<b>{terms.join(" + ")}{result}</b>
             </span>
         }
