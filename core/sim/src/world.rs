@@ -119,6 +119,8 @@ impl<M: Machine> World<M> {
             config,
             machine: None,
             power: PowerState::Down,
+            started_at: Time::ZERO,
+            earlier_uptime: Duration::ZERO,
             incarnation: 0,
             rng: Rng::derive(self.seed, stream_id),
             clock: Clock::default(),
@@ -346,6 +348,7 @@ impl<M: Machine> World<M> {
         let cause = self.record_fault(node, Fault::Started, out);
         let slot = &mut self.nodes[node.index()];
         slot.power = PowerState::Up;
+        slot.started_at = self.now;
         slot.completed_writes = 0;
         slot.last_write_error = None;
         let now = slot.clock.monotonic(self.now);

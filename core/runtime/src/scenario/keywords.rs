@@ -313,7 +313,7 @@ const NODE_METRICS: &[MetricDoc] = &[
     .with_listing(Listing::Never),
     MetricDoc::fraction(
         "busy",
-        "processing utilization of a node, or of a cluster's busiest node",
+        "processing utilization of a node while it was up, or of a cluster's busiest node",
         "processor utilization reached {value}",
     )
     .with_example("< 80%"),

@@ -340,11 +340,9 @@ impl MetricSource<'_> {
             }
             // The remaining metric is `busy`, the CPU utilization.
             _ => {
-                let busy_time = loads.iter().map(|load| load.busy_time.0).max()?;
-                Number {
-                    millionths: fraction_millionths(busy_time, self.now.0),
-                    unit: DisplayUnit::Percent,
-                }
+                let utilization =
+                    |load: &CpuLoad| fraction_millionths(load.busy_time.0, load.uptime.0);
+                Number::fraction(loads.iter().map(utilization).max()?)
             }
         })
     }

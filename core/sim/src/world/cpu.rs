@@ -50,6 +50,8 @@ pub struct CpuLoad {
     pub peak_queue_len: u32,
     /// Cumulative over the run.
     pub busy_time: Duration,
+    /// The part of the run for which the node was not down.
+    pub uptime: Duration,
     /// Service time per message.
     pub per_message: Duration,
     /// Additional service time per item in a message.
@@ -177,6 +179,7 @@ impl<M: Machine> World<M> {
             queue_len,
             peak_queue_len: cpu.peak_queue_len,
             busy_time: cpu.busy_time + elapsed,
+            uptime: self.nodes[node.index()].uptime(self.now),
             per_message: cpu.per_message,
             per_entry: cpu.per_entry,
         })

@@ -39,6 +39,7 @@ impl<M: Machine> World<M> {
     fn power_off(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         let now = self.now;
         let slot = &mut self.nodes[node.index()];
+        slot.earlier_uptime = slot.uptime(now);
         slot.power = PowerState::Down;
         slot.machine = None;
         slot.incarnation += 1;

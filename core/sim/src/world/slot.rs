@@ -126,6 +126,10 @@ pub(super) struct NodeSlot<M: Machine> {
     pub(super) machine: Option<M>,
     pub(super) durable: M::Durable,
     pub(super) power: PowerState,
+    /// The time of the latest start.
+    pub(super) started_at: Time,
+    /// For how long the node ran before its latest crash.
+    pub(super) earlier_uptime: Duration,
     /// Incremented on each crash to invalidate scheduled events.
     pub(super) incarnation: u32,
     pub(super) rng: Rng,
@@ -153,6 +157,14 @@ pub(super) struct NodeSlot<M: Machine> {
 }
 
 impl<M: Machine> NodeSlot<M> {
+    /// For how long the node has been running or paused in all.
+    pub(super) fn uptime(&self, now: Time) -> Duration {
+        match self.power {
+            PowerState::Down => self.earlier_uptime,
+            PowerState::Up | PowerState::Paused => self.earlier_uptime + now.since(self.started_at),
+        }
+    }
+
     /// How long the answer to a request would wait for this node's disk or network interface.
     pub(super) fn output_backlog(&self, now: Time, node: NodeId, network: &Network) -> Duration {
         self.disk.acked_at().since(now).max(network.nic_backlog(now, node))

@@ -137,6 +137,8 @@ struct GroupStats {
     /// A sample of the entries that some replica may lack, oldest first.
     commits: Vec<Commit>,
     last_commit: Option<Commit>,
+    /// The greatest lag from which each replica has caught up since the last sample.
+    peak_lags: BTreeMap<NodeId, Duration>,
 }
 
 impl GroupStats {
@@ -169,7 +171,18 @@ pub struct HealthMonitor {
 
 impl HealthMonitor {
     pub fn record_apply(&mut self, group: GroupId, node: NodeId, index: Index) {
-        let highest = self.groups.entry(group).or_default().applied.entry(node).or_default();
+        let stats = self.groups.entry(group).or_default();
+        // A lag is greatest just before the replica catches up, which may be between two samples.
+        if let Some((applied, newest)) = stats.applied.get(&node).zip(stats.last_commit) {
+            let missing = stats.commits.partition_point(|commit| commit.index <= *applied);
+            let lag = stats
+                .commits
+                .get(missing)
+                .map_or(Duration::ZERO, |oldest| newest.at.since(oldest.at));
+            let peak = stats.peak_lags.entry(node).or_default();
+            *peak = lag.max(*peak);
+        }
+        let highest = stats.applied.entry(node).or_default();
         *highest = index.max(*highest);
     }
 
@@ -253,7 +266,9 @@ impl HealthMonitor {
             let normalize = |size: u64| size.saturating_mul(100) / u64::from(group.capacity);
             sizes.push(normalize(stats.bytes));
             loads.push(stats.load);
-            lag = lag.max(stats.lag(&group.machines));
+            let peak_lags = core::mem::take(&mut stats.peak_lags);
+            let peaks = group.machines.iter().filter_map(|node| peak_lags.get(node).copied());
+            lag = peaks.fold(lag.max(stats.lag(&group.machines)), Duration::max);
         }
         let completed = latency.sample_count();
         // No completions may mean that all requests are stuck, so keep the previous value.
