@@ -222,12 +222,6 @@ impl Strategy {
         }
     }
 
-    /// True if keys that are adjacent in sort order are stored together.
-    #[must_use]
-    pub fn preserves_order(&self) -> bool {
-        matches!(self, Self::Range { .. })
-    }
-
     /// True if a key's node depends on the load from the keys that were placed earlier.
     #[must_use]
     pub fn is_load_dependent(&self) -> bool {

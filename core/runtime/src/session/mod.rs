@@ -258,11 +258,6 @@ impl Session {
         encode_link(&self.text)
     }
 
-    #[must_use]
-    pub fn link_with_seed(&self, seed: u64) -> String {
-        encode_link(&self.text_with_seed(seed))
-    }
-
     /// The state at the playback position.
     #[must_use]
     pub fn snapshot(&self) -> Snapshot {

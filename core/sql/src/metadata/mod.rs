@@ -91,11 +91,6 @@ impl Metadata {
         Self { catalog: Rc::new(Catalog::new(shards)), required_shards: shards, ..Self::default() }
     }
 
-    #[must_use]
-    pub fn is_changing_schema(&self) -> bool {
-        self.jobs().next().is_some()
-    }
-
     /// The position of each change feed in the catalog.
     pub fn feeds(&self) -> impl Iterator<Item = FeedPosition<'_>> {
         self.catalog.feeds.iter().map(|(name, feed)| {

@@ -140,12 +140,6 @@ impl BankMetrics {
         self.imbalance.set_permanent_imbalance(at, permanent_imbalance);
     }
 
-    /// Counts attempts, not transfers.
-    #[must_use]
-    pub fn aborted_attempts(&self) -> u64 {
-        self.requests.retryable_aborts() + self.requests.refused
-    }
-
     pub(crate) fn holds_lock(&self, txn: AttemptId, node: NodeId) -> bool {
         self.locks.contains_key(&(txn, node))
     }

@@ -87,11 +87,6 @@ impl StageOutput {
         &self.rows
     }
 
-    #[must_use]
-    pub fn has_hash_set(&self) -> bool {
-        self.hash_set.is_some()
-    }
-
     /// Whether the rows are hashed, and are one or more single values without a NULL. IN is then
     /// false for every other value but NULL, and never compares rows one by one.
     pub(super) fn has_indexable_set(&self) -> bool {
