@@ -408,7 +408,9 @@ impl<P: Payload> Node<P> {
         Index(indexes.get(needed.saturating_sub(1)).copied().unwrap_or(0))
     }
 
-    /// Commits the quorum index if its entry is from the current term.
+    /// Commits the quorum index if its entry is from the current term. A later leader could still
+    /// overwrite an older entry that a majority holds (Figure 8 of the Raft paper). The planted bug
+    /// `CommitOldTerms` omits this condition.
     pub(super) fn maybe_commit(&mut self, ctx: &mut NodeContext<'_, P>) {
         let quorum_index = self.quorum_index();
         let in_current_term =

@@ -48,8 +48,9 @@ impl BankNode {
         if reply_before_logging {
             self.broadcast_commit(txn, timestamp, active.client, &shards, ctx);
         }
-        // The record adds the transfer to `unacked_commits`, and an `Ended` record removes it.
-        // Messages sent after this point are held back until the record is durable.
+        // This is the commit point: the transfer is decided once this record is durable, and messages
+        // sent after this point are held back until then. The record adds the transfer to
+        // `unacked_commits`, and an `Ended` record removes it.
         let commit = UnackedCommit { shards: shards.clone(), commit_ts: timestamp };
         self.log_forced(WalRecord::CommitDecision(txn, Rc::new(commit)), ctx);
         if !reply_before_logging {

@@ -4,13 +4,18 @@
 //! sends, and takes the cheapest. Shards do not talk to each other, so a moving input is first
 //! gathered at the gateway and then sent out with the join's requests.
 //!
+//! A *broadcast* copies one input to every shard of the other, and works for any join condition. A
+//! *repartition* sends each row only to the shard that owns its join key. That is cheaper, but needs
+//! an equality, and the other input must be sharded by that key or be repartitioned as well.
+//!
 //! For example, take a join of 1 kB of users with 1 MB of orders on four shards. Joining at the
 //! gateway moves both, about 1 MB. Broadcasting the users moves 1 kB to the gateway and 4 kB to the
-//! shards, plus the join's output. It wins unless that output is about as large as the orders.
+//! shards. If the orders are sharded by user, repartitioning the users moves only 1 kB each way, and
+//! wins. Both must also gather the join's output, so the gateway wins if that output is large.
 //!
 //! If the moving input is much smaller than the other, and the other has an index on the join key,
 //! its shards look up the keys that they receive instead of scanning (see `lookup`). The parent
-//! module defines *gather*, *exchange*, *broadcast* and *repartition*.
+//! module defines *gather* and *exchange*.
 
 use super::cost::Cost;
 use super::join::{JoinSides, JoinSpec};
