@@ -11,8 +11,10 @@ const visit = async (path, isReady) => {
 };
 
 const defects = () => {
+  // A chip may pass over others on its way to a new owner.
+  for (const animation of page.document.getAnimations()) if (animation.effect.getTiming().iterations < Infinity) animation.finish();
   const found = [];
-  for (const box of page.document.querySelectorAll(".learn-stage .closeup, .story-text")) {
+  for (const box of page.document.querySelectorAll(".learn-stage :is(.closeup, .load-picture), .story-text")) {
     const [across, down] = [box.scrollWidth - box.clientWidth, box.scrollHeight - box.clientHeight];
     if (Math.max(across, down) > MAX_OVERFLOW_PX) found.push(`.${box.className} overflows by ${across} × ${down} px`);
   }
@@ -22,7 +24,7 @@ const defects = () => {
 };
 const failures = [];
 const check = async (path) => {
-  // A picture takes a moment to grow, and its parts to slide into place.
+  // A picture takes a moment to grow.
   for (let tries = 5; tries && defects().length; tries--) await pause(150);
   failures.push(...defects().map((defect) => `${path} at ${width} × ${height}: ${defect}`));
 };

@@ -26,6 +26,8 @@ const clipRect = (element, cache) => {
     clip = { ...clip, hidden: style.visibility === "hidden" };
     // On a phone, the opaque playback bar sticks to the screen's edge by fixed positioning.
     if (style.position === "sticky" || (style.position === "fixed" && element.matches(".playback"))) clip.layer = element;
+    // A row in flight is opaque, and passes over the rows on its way.
+    if (element.matches('[data-look="flying"]')) clip.layer = element;
     const canClip = !element.ownerSVGElement && !["BODY", "HTML"].includes(element.tagName);
     if (canClip && style.overflow !== "visible") {
       const box = element.getBoundingClientRect();

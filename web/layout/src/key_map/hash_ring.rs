@@ -224,8 +224,10 @@ impl Ring<'_> {
     fn draw_zero(self, scene: &mut Scene) {
         scene.stroke("zero", "leader", None, polyline(&[self.at(0.0, -13.0), self.at(0.0, 13.0)]));
         // The label of position 0 gives way to a token within about 23 degrees of it. With very
-        // many tokens one is always near, so the label is drawn regardless.
-        let is_near_zero = |token: &RingToken| ring_angle(token.position).cos() > 0.92;
+        // many tokens one is always near, so the label is drawn regardless. On a small ring, the
+        // labels of the tokens reach further around.
+        let min_cosine = if self.radius > 90.0 { 0.92 } else { 0.5 };
+        let is_near_zero = |token: &RingToken| ring_angle(token.position).cos() > min_cosine;
         if self.tokens.len() > 4 * MAX_LABELLED_TOKENS || !self.tokens.iter().any(is_near_zero) {
             let Point { x, y } = self.at(0.0, -38.0);
             scene.label("ring zero", centered(x, y, 40.0, 18.0), "0%");

@@ -2,7 +2,7 @@
 //!
 //! A picture fills the space that the text leaves, and shrinks with it until its letters would become
 //! too small. Its minimum height therefore depends on its contents and on the width of the window, and
-//! only the browser knows it. Whenever a close-up overflows, its stage grows by that amount, and the
+//! only the browser knows it. Whenever a picture overflows, its stage grows by that amount, and the
 //! page scrolls instead. The stage keeps its height for the rest of the step, so that the text below
 //! it does not jump up and down between beats.
 
@@ -42,11 +42,12 @@ pub(super) fn grow_to_fit(stage: NodeRef<Div>) {
     }
 }
 
-/// The height that the most cramped close-up lacks.
+/// The height that the most cramped picture lacks.
 fn overflow(stage: &HtmlElement) -> i32 {
-    let closeups = stage.get_elements_by_class_name("closeup");
-    let closeups = (0..closeups.length()).filter_map(|index| closeups.item(index));
-    closeups.map(|closeup| closeup.scroll_height() - closeup.client_height()).max().unwrap_or(0)
+    let found = ["closeup", "load-picture"].map(|class| stage.get_elements_by_class_name(class));
+    let pictures =
+        found.iter().flat_map(|list| (0..list.length()).filter_map(|index| list.item(index)));
+    pictures.map(|picture| picture.scroll_height() - picture.client_height()).max().unwrap_or(0)
 }
 
 fn set_min_height(stage: &HtmlElement, pixels: i32) {
