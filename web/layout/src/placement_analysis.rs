@@ -92,21 +92,6 @@ pub fn cells_path(owners: &[usize], owner: usize, columns: usize, frame: Rect) -
     path
 }
 
-/// The index of the cell that contains `point`, in a grid of `count` cells that fills `frame`.
-#[must_use]
-pub fn cell_at(point: Point, count: usize, columns: usize, frame: Rect) -> Option<usize> {
-    let rows = count.div_ceil(columns.max(1)).max(1);
-    let column = ((point.x - frame.x) / frame.width * columns as f64).floor();
-    let row = ((point.y - frame.y) / frame.height * rows as f64).floor();
-    let inside = column >= 0.0 && row >= 0.0 && column < columns as f64 && row < rows as f64;
-    if !inside {
-        return None;
-    }
-    // The last row may be incomplete.
-    let index = row as usize * columns + column as usize;
-    (index < count).then_some(index)
-}
-
 /// Bottom-aligned bars, scaled so that the largest fills the frame's height.
 #[must_use]
 pub fn bars(values: &[u32], frame: Rect) -> Vec<Rect> {
@@ -172,10 +157,6 @@ mod tests {
             cells_path(&owners, /* owner */ 1, /* columns */ 4, FRAME),
             "M60 20h24v24h-24zM10 45h99v24h-99z"
         );
-        assert_eq!(cell_at(Point::new(12.0, 46.0), 8, 4, FRAME), Some(4));
-        assert_eq!(cell_at(Point::new(9.0, 46.0), 8, 4, FRAME), None);
-        // With seven cells, the bottom right corner of the grid is empty.
-        assert_eq!(cell_at(Point::new(109.0, 69.0), 7, 4, FRAME), None);
     }
 
     #[test]

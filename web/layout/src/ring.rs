@@ -101,17 +101,6 @@ pub fn angle_within(slices: &[RingSlice], owner: usize, fraction: f64) -> f64 {
     owned().next_back().map_or(0.0, |slice| slice.end)
 }
 
-/// The share of the circle that `owner`'s slices cover.
-#[must_use]
-pub fn owned_fraction(slices: &[RingSlice], owner: usize) -> f64 {
-    slices
-        .iter()
-        .filter(|slice| slice.owner == owner)
-        .map(|slice| slice.end - slice.start)
-        .sum::<f64>()
-        / TAU
-}
-
 /// An SVG path of `owner`'s sectors of the band.
 #[must_use]
 pub fn band_path(
@@ -256,6 +245,16 @@ pub fn even_angles(count: usize) -> Vec<f64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The share of the circle that `owner`'s slices cover.
+    fn owned_fraction(slices: &[RingSlice], owner: usize) -> f64 {
+        slices
+            .iter()
+            .filter(|slice| slice.owner == owner)
+            .map(|slice| slice.end - slice.start)
+            .sum::<f64>()
+            / TAU
+    }
 
     fn token(position: u64, owner: usize) -> Token {
         Token { position, owner }

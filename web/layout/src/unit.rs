@@ -209,20 +209,6 @@ fn singular(plural: &str) -> String {
     }
 }
 
-/// An exact time as written in a scenario (a simulator script): `1.2s`, `340ms`, `15us`.
-#[must_use]
-pub fn time_literal(micros: u64) -> String {
-    if micros.is_multiple_of(1000) {
-        let millis = micros / 1000;
-        if millis >= 1000 && millis.is_multiple_of(10) {
-            let text = format!("{}.{:03}", millis / 1000, millis % 1000);
-            return format!("{}s", text.trim_end_matches('0').trim_end_matches('.'));
-        }
-        return format!("{millis}ms");
-    }
-    format!("{micros}us")
-}
-
 /// Shortens `text` to `max_chars`, including an ellipsis. The limit is a float because callers
 /// divide a width by a character's width.
 #[must_use]
@@ -288,15 +274,5 @@ mod tests {
         assert_eq!(format_value(1.0, "entries"), "1 entry");
         assert_eq!(format_value(0.0, "entries"), "0 entries");
         assert_eq!(format_value(1.0, "ms"), "1 ms");
-    }
-
-    #[test]
-    fn time_literals_are_exact() {
-        assert_eq!(time_literal(1_200_000), "1.2s");
-        assert_eq!(time_literal(1_234_000), "1234ms");
-        assert_eq!(time_literal(15), "15us");
-        assert_eq!(time_literal(0), "0ms");
-        assert_eq!(precise_timestamp(2_041_350), "2.041 350 s");
-        assert_eq!(precise_timestamp(1_203_041_350), "20:03.041 350");
     }
 }

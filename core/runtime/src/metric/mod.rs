@@ -44,6 +44,8 @@ pub struct CommonMetrics {
     pub series: Series,
     /// For each node that joined or left after the start: whether it is a member now.
     pub membership: BTreeMap<NodeId, bool>,
+    /// The weight, in hundredths, of each node that joined or was reweighted after the start.
+    pub weights: BTreeMap<NodeId, u32>,
     /// The items that a replica stores in the trace event being processed. They are compared with
     /// the clients' writes, to notice a duplicate request that undoes a later write.
     pub stored_writes: Vec<shardlab_storage::Item>,

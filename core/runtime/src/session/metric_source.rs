@@ -19,6 +19,7 @@ mod unanswered;
 mod unmeasured;
 mod vacuous;
 
+use super::build::initial_weight;
 use super::name::{ScopedName, resolve_prefix};
 use super::time_series::ClusterLatency;
 use super::view_model::Role;
@@ -360,6 +361,7 @@ impl MetricSource<'_> {
     }
 
     /// A node without keys counts only if it is a current member, to which keys could be assigned.
+    /// A node with twice the weight and twice the keys counts as equally loaded.
     fn key_imbalance(&self, cluster: usize) -> Imbalance {
         let Some(spec) = self.scenario.cluster(cluster) else { return Imbalance::default() };
         let is_member = |node: NodeId| {
@@ -372,13 +374,19 @@ impl MetricSource<'_> {
                     && recorded.unwrap_or(number <= spec.common.nodes),
             )
         };
-        let mut key_counts = Vec::new();
+        let weight = |node: NodeId| {
+            let changed = self.metrics.clusters().get(cluster)?.common.weights.get(&node).copied();
+            let name = &self.nodes.get(node)?.short_name;
+            let weight = changed.unwrap_or_else(|| initial_weight(self.scenario, cluster, name));
+            spec.lab_spec.lab().uses_placement().then_some(weight)
+        };
+        let mut loads = Vec::new();
         for node in self.storage_nodes(cluster) {
             let keys = self.node_usage(cluster, node).keys;
             if keys > 0 || is_member(node) == Some(true) {
-                key_counts.push(keys);
+                loads.push(keys * 1_000_000 / u64::from(weight(node).unwrap_or(1).max(1)));
             }
         }
-        peak_to_mean_and_cv(&key_counts)
+        peak_to_mean_and_cv(&loads)
     }
 }

@@ -142,9 +142,13 @@ impl MetricsCollector for RingMetrics {
             RingEvent::TaskCompleted(task) => {
                 common.last_rebalance_seq = Some(seq);
                 match task {
-                    TopologyTask::Join { node, .. } => {
+                    TopologyTask::Join { node, weight } => {
                         self.joins += 1;
                         common.membership.insert(*node, true);
+                        common.weights.insert(*node, *weight);
+                    }
+                    TopologyTask::Weight { node, weight } => {
+                        common.weights.insert(*node, *weight);
                     }
                     TopologyTask::Leave(node) => {
                         self.leaves += 1;
@@ -155,9 +159,7 @@ impl MetricsCollector for RingMetrics {
                         common.membership.insert(*node, false);
                     }
                     TopologyTask::Edit(_) => self.partition_edits += 1,
-                    TopologyTask::Weight { .. }
-                    | TopologyTask::CatchUp
-                    | TopologyTask::Group(_) => {}
+                    TopologyTask::CatchUp | TopologyTask::Group(_) => {}
                 }
             }
             RingEvent::StreamStarted { .. }

@@ -109,7 +109,8 @@ pub const METRICS: &[MetricDoc] = &[
     .with_example("< 5000"),
     MetricDoc::ratio(
         "balance",
-        "max/mean load: keys on the fullest node divided by the mean over all serving nodes",
+        "max/mean load: keys on the fullest node divided by the mean over all serving nodes, \
+         per unit of weight",
         "the fullest node held {value} times its fair share",
     )
     .with_label("max/mean load")
@@ -119,7 +120,7 @@ pub const METRICS: &[MetricDoc] = &[
     .with_sentence_at(1, "the keys were spread evenly"),
     MetricDoc::ratio(
         "load-cv",
-        "standard deviation of keys per node divided by the mean",
+        "standard deviation of keys per node divided by the mean, per unit of weight",
         "keys per node varied by {value} times the mean",
     )
     .with_label("coefficient of variation")

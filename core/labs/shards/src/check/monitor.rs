@@ -60,7 +60,7 @@ fn bytes(count: i64) -> Number {
 /// - Scatter ratio is the fraction of operations sent to all groups.
 /// - Migration rate is bytes copied per second. It alerts only if migrations are unthrottled while
 ///   client throughput exceeds 1.5 times its mean so far.
-/// - Hottest group is the busiest group's operation count divided by the mean.
+/// - Hottest group is the busiest group's operation count divided by the mean, again by capacity.
 pub const GAUGES: [Gauge; 6] = [
     Gauge {
         metric: "size-variance",
@@ -259,13 +259,15 @@ impl HealthMonitor {
         let IntervalStats { latency, scatter_ops, copied_bytes } =
             core::mem::take(&mut self.interval);
         let (mut sizes, mut loads, mut lag) = (Vec::new(), Vec::new(), Duration::ZERO);
+        let mut operation_count = 0;
         // Groups that are still joining have zero capacity.
         for group in groups.iter().filter(|group| group.capacity > 0) {
             let stats = self.groups.entry(group.id).or_default();
             // Normalize by capacity, which is a relative weight in percent.
             let normalize = |size: u64| size.saturating_mul(100) / u64::from(group.capacity);
             sizes.push(normalize(stats.bytes));
-            loads.push(stats.load);
+            loads.push(normalize(stats.load));
+            operation_count += stats.load;
             let peak_lags = core::mem::take(&mut stats.peak_lags);
             let peaks = group.machines.iter().filter_map(|node| peak_lags.get(node).copied());
             lag = peaks.fold(lag.max(stats.lag(&group.machines)), Duration::max);
@@ -280,7 +282,7 @@ impl HealthMonitor {
         };
         // Loads accumulate over samples until there are enough operations to compare the groups.
         let mut hottest_load = if completed == 0 { 0 } else { previous[HOTTEST_GROUP_INDEX] };
-        if loads.iter().sum::<u64>() >= MIN_OPS_PER_GROUP * loads.len() as u64 {
+        if operation_count >= MIN_OPS_PER_GROUP * loads.len() as u64 {
             hottest_load = peak_to_mean_and_cv(&loads).peak_to_mean;
             for group in groups {
                 self.groups.entry(group.id).or_default().load = 0;
@@ -395,7 +397,8 @@ mod tests {
         let actual: Vec<_> =
             monitor.history.alerts().into_iter().map(|alert| (alert.at.0, alert.text)).collect();
         let raised = (37_000_000, "alert: replication lag 31 s, above 30 s".into());
-        assert_eq!(actual, [raised, (41_000_000, "alert resolved: replication lag 0 ms".into())]);
+        // The sample at 41 s still reports the lag from which the replica caught up at 40 s.
+        assert_eq!(actual, [raised, (42_000_000, "alert resolved: replication lag 0 ms".into())]);
     }
 
     #[test]

@@ -196,8 +196,8 @@ pub const METRICS: &[MetricDoc] = &[
     .requiring_keys(),
     MetricDoc::time(
         "replica-lag",
-        "peak time between the oldest entry missing on a replica and its group's newest entry, \
-         sampled once per second; alerts above 30s",
+        "peak time between the oldest entry missing on a replica and its group's newest entry; \
+         alerts above 30s",
         "replica lag peaked at {value}",
     )
     .requiring_operations(),
@@ -224,8 +224,8 @@ pub const METRICS: &[MetricDoc] = &[
     ),
     MetricDoc::fraction(
         "hot-shard",
-        "peak load of the busiest group (not of a single shard) relative to the mean; alerts above \
-         150%",
+        "peak load of the busiest group (not of a single shard) relative to the mean, per unit of \
+         capacity; alerts above 150%",
         "the busiest group peaked at {value} of the average load",
     )
     .requiring_operations(),

@@ -517,7 +517,7 @@ impl Host {
                 Action::Drain { caller, table, barrier } => {
                     if self.poll_drained(&table, barrier, process) {
                         self.with_part(caller, process, |state, cx| {
-                            state.on_notice(Notice::Drained, cx)
+                            state.on_notice(Notice::Drained, cx);
                         });
                     }
                 }
