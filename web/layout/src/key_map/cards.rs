@@ -137,14 +137,7 @@ pub(super) fn draw_column(
     let inner =
         if frame.width >= 170.0 { inset(frame, 14.0, 12.0) } else { inset(frame, 6.0, 8.0) };
     draw_card(scene, subject, index, frame, inner);
-    let CardParts { name, amount: line, amount_class: class, contents, .. } = CardParts::new(inner);
-    // On a flat card, the amount shares its line with the name and the status.
-    let heading_width = |other: usize| {
-        text_width(&format!("{}  {}", map.nodes[other].name, status(subject, other).text))
-    };
-    let drawn = 0..map.nodes.len().min(MAX_STACKED_CARDS);
-    let widest_heading = drawn.map(heading_width).fold(0.0, f64::max) * TEXT_SCALE;
-    let room = if line.y == name.y { name.width - widest_heading } else { line.width };
+    let CardParts { amount: line, amount_class: class, contents, .. } = CardParts::new(inner);
     // Counting every digit as wide as the others makes similar nodes choose the same form.
     let fits = |text: &&String| text.chars().count() as f64 * AMOUNT_CHAR_WIDTH <= line.width;
     let text = amounts.iter().find(fits).or(amounts.last()).map_or("", String::as_str);
@@ -354,7 +347,14 @@ fn amount_text(subject: Subject<'_>, index: usize, width: f64) -> String {
 /// Draws a node's count, with a bar if its keys have no chips, and returns the room left below.
 fn draw_amount(scene: &mut Scene, subject: Subject<'_>, index: usize, inner: Rect) -> Rect {
     let (map, node) = (subject.map, &subject.map.nodes[index]);
-    let CardParts { amount: line, amount_class: class, contents, .. } = CardParts::new(inner);
+    let CardParts { name, amount: line, amount_class: class, contents, .. } = CardParts::new(inner);
+    // On a flat card, the amount shares its line with the name and the status.
+    let heading_width = |other: usize| {
+        text_width(&format!("{}  {}", map.nodes[other].name, status(subject, other).text))
+    };
+    let drawn = 0..map.nodes.len().min(MAX_STACKED_CARDS);
+    let widest_heading = drawn.map(heading_width).fold(0.0, f64::max) * TEXT_SCALE;
+    let room = if line.y == name.y { name.width - widest_heading } else { line.width };
     let amount = Mark::new(
         format!("node {index:02} amount"),
         class,

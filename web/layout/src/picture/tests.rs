@@ -160,7 +160,8 @@ fn zones_and_then_groups_keep_their_machines_together() {
 #[test]
 fn a_large_cluster_takes_few_paths_and_one_tab_stop() {
     let scene = Cluster::new(16, 256).scene(DESKTOP);
-    assert_eq!((scene.rows.len(), scene.cells.len()), (0, 16));
+    // Each color has one path for leaders and one for followers.
+    assert_eq!((scene.rows.len(), scene.cells.len()), (0, 2 * crate::palette::HUES));
     assert_eq!(scene.cells.values().map(|path| path.matches('M').count()).sum::<usize>(), 768);
     assert_eq!(scene.nodes[1..].iter().filter(|machine| machine.is_tab_stop).count(), 1);
 }

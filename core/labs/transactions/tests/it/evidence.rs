@@ -71,25 +71,26 @@ fn invariants_need_evidence() {
 
 /// A scripted transaction reads `x` before and `y` after another has changed both, while a workload
 /// commits hundreds or thousands of transactions in between.
-fn long_reader(level: &str, clients: u32) -> String {
+fn long_reader(level: &str, clients: u32, seconds: u32) -> String {
     format!(
         "network latency 1ms\ndatabase {level}, 500 rows = 1, {clients} clients add\n\
          at 10ms t0: insert x = 1\nat 10ms t0: insert y = 1\nat 10ms t0: commit\n\
          at 100ms t1: read x\n\
          at 110ms t2: write x = 2\nat 110ms t2: write y = 2\nat 110ms t2: commit\n\
-         at 1s t1: read y\nat 1s t1: commit\nend 1100ms"
+         at {seconds}s t1: read y\nat {seconds}s t1: commit\nend {seconds}100ms"
     )
 }
 
 #[test]
 fn long_transaction_is_checked_or_reported_as_untested() {
-    for (level, clients, expected) in [
-        ("read-committed", 4, Outcome::Failed),
-        ("read-committed", 32, Outcome::Failed),
-        ("read-committed", 400, Outcome::Untested),
-        ("repeatable-read", 32, Outcome::Held),
+    for (level, clients, seconds, expected) in [
+        ("read-committed", 4, 1, Outcome::Failed),
+        ("read-committed", 32, 1, Outcome::Failed),
+        // The window has retired the writer by the time of the second read.
+        ("read-committed", 32, 8, Outcome::Untested),
+        ("repeatable-read", 32, 1, Outcome::Held),
     ] {
-        let verdict = verdict_on(LABS, "consistent-view", &long_reader(level, clients));
+        let verdict = verdict_on(LABS, "consistent-view", &long_reader(level, clients, seconds));
         assert_eq!(verdict.outcome(), expected, "{level}, {clients}: {}", verdict.reason);
     }
 }

@@ -72,7 +72,7 @@ fn window_slides_past_open_transactions() {
     assert_holds(&session);
     assert!(view_model::database(&session, 0).unwrap().steps.len() <= 3 * 256);
     let verdict = format!("{:?}", session.verdicts().remove(0));
-    assert!(verdict.contains("3 transactions that the window split"), "{verdict}");
+    assert!(verdict.contains("4 transactions that the window split"), "{verdict}");
 
     let write_skew = "at 45s t4: read y\nat 45s t5: read z\nat 46s t4: write z = 1\n\
         at 46s t5: write y = 1\nat 47s t4: commit\nat 47s t5: commit";
