@@ -105,7 +105,7 @@ impl Gateway {
         // Any input may have ended a transaction, which frees pooled connections and leaves
         // clean-up to do. The metadata calls of the whole step then leave as one batch.
         self.serve_pool_queue(ctx);
-        self.start_clean_ups(Origin::Background, ctx);
+        self.start_clean_ups(&Origin::Background, ctx);
         self.router.flush_metadata(ctx);
         if self.engine.has_unreported_leases() {
             self.send_heartbeat(ctx);

@@ -187,7 +187,7 @@ impl Gateway {
     }
 
     /// Starts a task for each clean-up that the engine has left.
-    pub(super) fn start_clean_ups(&mut self, origin: Origin, ctx: &mut ProcessContext<'_>) {
+    pub(super) fn start_clean_ups(&mut self, origin: &Origin, ctx: &mut ProcessContext<'_>) {
         while let Some(job) = self.engine.take_background_job() {
             self.start_task(job, origin.clone(), ctx);
         }
@@ -473,7 +473,7 @@ impl Gateway {
         }
         self.give_up(*task, unresponsive, ctx);
         if round.is_unanswered_new_work() {
-            self.start_clean_ups(Origin::UnconfirmedAbort, ctx);
+            self.start_clean_ups(&Origin::UnconfirmedAbort, ctx);
         }
     }
 
