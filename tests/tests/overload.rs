@@ -6,7 +6,7 @@
 
 use shardlab::LABS;
 use shardlab::base::{Duration, NodeId, Time};
-use shardlab::session::Session;
+use shardlab::session::{Outcome, Session};
 use shardlab_testkit::{assert_holds, metric_millionths, open, run_headless, scale, violations};
 
 /// A burst that reaches the servers raises the p99 of the whole run at least this far.
@@ -175,6 +175,59 @@ fn service_is_not_restored_while_one_shard_of_six_is_down() {
     let scenario = "sql 6 shards\nworkload ycsb-c, 100/s, 64 clients, from 1s\n\
         at 6s crash n3\nend 15s\nexpect service-restored";
     assert_eq!(violations(&run_headless(LABS, scenario)).len(), 1);
+}
+
+#[test]
+fn service_is_not_restored_while_requests_hang() {
+    let scenario = r#"
+        sql 2 shards, request 2ms, timeout 60s
+        workload 100/s, 256 clients, k uniform of 100,
+          setup "create table t (id int primary key, v int); insert into t select i, 0 from generate_series(1, 100) i",
+          "update t set v = v + 1 where id = :k"
+        at 5s ann: run "begin; update t set v = 1 where id <= 12"
+        at 5s duplicate 1%
+        end 12s
+        expect service-restored"#;
+    assert_eq!(violations(&run_headless(LABS, &scenario.replace("\n        ", "\n"))).len(), 1);
+}
+
+#[test]
+fn an_outage_is_no_baseline() {
+    for crash_time in ["0s", "1500ms"] {
+        let scenario = format!(
+            "sql 2 shards\nworkload ycsb-c, 100/s, 64 clients, from 1s\nat {crash_time} crash n1\n\
+             at 8s duplicate 1%\nend 15s\nexpect service-restored"
+        );
+        let verdicts = run_headless(LABS, &scenario).verdicts();
+        assert_eq!(verdicts[0].outcome(), Outcome::Untested, "crash at {crash_time}");
+    }
+}
+
+#[test]
+fn calvin_works_off_the_backlog_of_an_outage() {
+    let shards = "n1 n2 n3 n4 n5 n6 n7 n8 n9";
+    let scenario = format!(
+        "network latency 20ms\nnode message 1ms\n\
+         transfers 3 shards, 48 accounts = 100000, 64 clients, calvin, 3 replicas, across 3\n\
+         at 0s change-rate 40/s\nat 6s crash {shards}\nat 16s restart {shards}\n\
+         end 45s\nexpect service-restored"
+    );
+    assert_holds(&run_headless(LABS, &scenario));
+}
+
+#[test]
+fn a_ring_finishes_its_changes_over_slow_cards() {
+    for (keys, card, change) in [
+        ("20 keys, values 200kB", "50kB/s", "at 8s crash n2\nat 20s restart n2"),
+        ("300 keys, values 500B", "10kB/s", "at 8s join n6\nexpect joins = 1"),
+    ] {
+        let scenario = format!(
+            "ring 5 nodes, 16 vnodes, 3 replicas\nload {keys}\nnode nic {card}\n\
+             traffic c: 3/s, 100% put, keys uniform, values 100B, 8 clients\n{change}\n\
+             end 300s\nexpect replicated"
+        );
+        assert_holds(&run_headless(LABS, &scenario));
+    }
 }
 
 #[test]

@@ -66,6 +66,13 @@ fn joins_implicit_block(statement: &Statement) -> bool {
     }
 }
 
+fn ddl_commits_hint() -> String {
+    format!(
+        "DDL cannot be rolled back, and commits the transaction so far; \
+         commit first, or allow that with SET {DDL_COMMITS_VARIABLE} = on"
+    )
+}
+
 impl Connection<'_> {
     /// The status of the session's explicit or implicit block, or `None` outside a block.
     pub(crate) fn block(&self) -> Option<BlockStatus> {
@@ -127,6 +134,10 @@ impl Connection<'_> {
         let result = match statement {
             Statement::Transaction(control) => self.run_client_control(control).await,
             _ if statement.changes_schema() => self.run_ddl(statement).await,
+            _ if self.would_take_second_snapshot(statement) => {
+                Err(unsupported("a query or write after DDL above READ COMMITTED")
+                    .hint(ddl_commits_hint()))
+            }
             Statement::CopyIn(copy) => self.copy_in(copy).await,
             _ => self.run_on_cluster(statement).await,
         };
@@ -203,12 +214,8 @@ impl Connection<'_> {
         let has_writes = !self.cluster().footprint(self.id).written.is_empty();
         if (has_writes || block.holds_locks_or_snapshot) && !self.may_ddl_commit_writes() {
             let earlier = if has_writes { "a write" } else { "a row lock or a repeatable read" };
-            return Err(unsupported(&format!("DDL after {earlier} in the same transaction")).hint(
-                format!(
-                    "DDL cannot be rolled back, and would commit the transaction so far; \
-                 commit first, or allow that with SET {DDL_COMMITS_VARIABLE} = on"
-                ),
-            ));
+            let feature = format!("DDL after {earlier} in the same transaction");
+            return Err(unsupported(&feature).hint(ddl_commits_hint()));
         }
         if !self.transaction.has_committed_ddl {
             self.send_warning(
@@ -236,6 +243,15 @@ impl Connection<'_> {
         *self.cluster().variables(self.id) = variables;
         *self.cluster().constraint_modes(self.id) = constraint_modes;
         result
+    }
+
+    /// DDL may itself read rows, as CREATE TABLE AS does. A block that has promised one snapshot
+    /// can therefore not go on to use tables under another.
+    fn would_take_second_snapshot(&self, statement: &Statement) -> bool {
+        self.transaction.has_committed_ddl
+            && !matches!(statement, Statement::Session(_))
+            && self.block().is_some_and(|block| block.keeps_snapshot && !block.has_failed)
+            && !self.may_ddl_commit_writes()
     }
 
     fn may_ddl_commit_writes(&self) -> bool {

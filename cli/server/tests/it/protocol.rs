@@ -348,6 +348,9 @@ fn ddl_does_not_end_a_block_that_has_written_locked_or_taken_a_snapshot() {
         assert_eq!(client.run("create table u (a int)"), "0A000, failed", "after {block}");
         client.run("rollback");
     }
+    client.run("begin isolation level serializable; create table copy as select * from t");
+    assert_eq!(client.run("update t set n = (select max(n) from copy)"), "0A000, failed");
+    client.run("rollback");
     client.run("begin; set shardlab.ddl_commits = on; update t set n = 1");
     assert!(client.run("create table u (a int)").ends_with("CREATE TABLE, in block"));
     server.stop();

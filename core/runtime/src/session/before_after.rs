@@ -21,12 +21,15 @@ pub(super) struct Outcomes {
     /// The latencies of the successful operations.
     pub(super) latencies: Histogram,
     pub(super) failed: u64,
+    /// The requests that arrived minus those that ended. Only an open loop counts its arrivals.
+    pub(super) backlog_growth: i64,
 }
 
 impl Outcomes {
     pub(super) fn add(&mut self, other: &Self) {
         self.latencies.merge(&other.latencies);
         self.failed += other.failed;
+        self.backlog_growth += other.backlog_growth;
     }
 
     fn stats(&self, duration: Duration) -> PeriodStats {

@@ -37,6 +37,8 @@ const WARM_UP: Duration = Duration::seconds(1);
 const MIN_BASELINE_REQUESTS: u64 = 100;
 /// A p99 disregards one request in a hundred, and so does the comparison of failures.
 const MAX_NEW_FAILED_PERMILLE: u64 = 10;
+/// A baseline with more failures shows an outage, to which returning would prove nothing.
+const MAX_BASELINE_FAILED_PERMILLE: u64 = 100;
 
 /// What a cluster's clients saw during one period.
 #[derive(Clone, Copy, Debug)]
@@ -51,7 +53,12 @@ impl ServiceLevel {
     fn new(outcomes: &Outcomes, duration: Duration) -> Self {
         let (completed, p99) =
             (outcomes.latencies.sample_count(), outcomes.latencies.quantile(990));
-        Self { duration, completed, failed: outcomes.failed, p99 }
+        let level = Self { duration, completed, failed: outcomes.failed, p99 };
+        // A request that hangs has neither a latency nor an error, so it counts as failed here. The
+        // requests of the last moments may simply be under way.
+        let under_way = 2 * level.completed_in(p99) + 2;
+        let hanging = u64::try_from(outcomes.backlog_growth).unwrap_or(0).saturating_sub(under_way);
+        Self { failed: level.failed + hanging, ..level }
     }
 
     /// The requests that would complete in `duration` at this period's rate.
@@ -109,6 +116,14 @@ impl TimeSeries {
             }
         }
     }
+
+    /// A machine that goes down is no part of the set-up, so it rules out a later baseline.
+    pub(super) fn record_outage(&mut self, now: Time) {
+        self.record_disturbance(now);
+        for cluster in &mut self.clusters {
+            cluster.disturbances.last_at = Some(now);
+        }
+    }
 }
 
 /// The two periods that the invariant compares.
@@ -138,6 +153,9 @@ impl ClusterLatency {
         let baseline = baseline.filter(|level| level.completed >= MIN_BASELINE_REQUESTS).ok_or(
             "fewer than 100 requests completed between the traffic's first second and the first fault",
         )?;
+        if baseline.failed_permille() > MAX_BASELINE_FAILED_PERMILLE {
+            return Err("more than a tenth of the requests failed even before the first fault");
+        }
         // The buckets of a long run are wider than the period.
         let from = now - FINAL_PERIOD.max(self.buckets.width_at(now).scaled(/* percent */ 200));
         let last = self.level_since(from, now).filter(|_| from >= last_at);

@@ -160,9 +160,15 @@ impl TimeSeries {
         {
             activity.record(&requests, attempt.and_then(AttemptOutcome::latency), event.at);
         }
-        let Some(attempt) = attempt else { return };
+        let backlog_growth =
+            requests.arrived as i64 - (requests.completed + requests.failed) as i64;
+        if attempt.is_none() && backlog_growth == 0 {
+            return;
+        }
         let last_cut = self.cuts.last().copied().unwrap_or(Time::ZERO);
         let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(event.at)).segment_mut(last_cut);
+        outcomes.backlog_growth += backlog_growth;
+        let Some(attempt) = attempt else { return };
         let AttemptOutcome::Succeeded(latency) = attempt else {
             outcomes.failed += 1;
             return;
@@ -211,6 +217,10 @@ impl TimeSeries {
         world: &World<Process>,
     ) {
         Rc::make_mut(&mut self.faults).record_fault(world, event.node, event.at, fault);
+        if event.at > Time::ZERO && matches!(fault, Fault::Crashed | Fault::Halted | Fault::Paused)
+        {
+            self.record_outage(event.at);
+        }
         // A client that goes down never completes its operations.
         if matches!(fault, Fault::Crashed | Fault::Halted) {
             for cluster in &mut self.clusters {

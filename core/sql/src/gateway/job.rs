@@ -47,6 +47,8 @@ pub struct Job {
     owner: Owner,
     /// The statement is in its first attempt, which may do without the oracle.
     may_skip_oracle: bool,
+    /// The statement is a health check, which reports a schema change's hold instead of waiting.
+    pub fails_when_held: bool,
     /// The point to which the statement returns if it has to run again.
     start: Option<StatementStart>,
     /// The destination of each outstanding shard request.
@@ -152,6 +154,7 @@ impl Job {
             state,
             owner,
             may_skip_oracle: false,
+            fails_when_held: false,
             start: None,
             awaited_shards: SmallVec::new(),
             controls_job: false,
@@ -310,9 +313,9 @@ impl Job {
         }
         let Some(start) = self.start.take() else { return Err(error) };
         let retry = start.retry(cx, error)?;
-        let (traffic, rows_processed) = (self.traffic, self.rows_processed);
-        *self =
-            Self { traffic, rows_processed, ..Self::in_state(self.owner.clone(), JobState::Exit) };
+        let Self { traffic, rows_processed, fails_when_held, .. } = *self;
+        let fresh = Self::in_state(self.owner.clone(), JobState::Exit);
+        *self = Self { traffic, rows_processed, fails_when_held, ..fresh };
         Ok(retry)
     }
 
@@ -388,7 +391,7 @@ impl Job {
                     self.start = Some(StatementStart::new(&statement, cx.session));
                     cx.start_statement(statement, self.may_skip_oracle)?
                 }
-                JobState::Replan(replan) => replan.advance(cx)?,
+                JobState::Replan(replan) => replan.advance(cx, self.fails_when_held)?,
                 JobState::Snapshot(phase, next) => cx.advance_snapshot(phase, *next, &input)?,
                 JobState::Survey(phase, next) => cx.advance_survey(phase, next, &input)?,
                 JobState::Plan(statement) => self.plan_statement(cx, &statement)?,

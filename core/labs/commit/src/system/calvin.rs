@@ -67,11 +67,10 @@ impl BankNode {
                 ctx,
             );
         }
-        if sequenced.sequence <= self.state.max_timestamp {
-            // The transfer is already queued but unfinished, so a read result may have been lost.
-            self.request_missing_reads(txn, ctx);
-        } else if let Some(&predecessor) =
-            sequenced.predecessors.iter().find(|predecessor| predecessor.shard == ctx.id)
+        // A copy of a queued transfer needs no answer, since a lost read result has its own timer.
+        if sequenced.sequence > self.state.max_timestamp
+            && let Some(&predecessor) =
+                sequenced.predecessors.iter().find(|predecessor| predecessor.shard == ctx.id)
         {
             // Hold the transfer until the previous one that involves this shard has been queued.
             self.reorder_buffer.insert(predecessor.sequence, sequenced);

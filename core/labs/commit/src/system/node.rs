@@ -56,10 +56,12 @@ pub struct BankNode {
     pub(crate) reorder_buffer: BTreeMap<u64, Rc<SequencedTransfer>>,
     /// Calvin: whether each debited shard has sufficient funds.
     pub(crate) funds_checks: BTreeMap<AttemptId, BTreeMap<NodeId, bool>>,
+    /// Calvin: for each shard, the overdue transfers that await its budget, by sequence number.
+    pub(crate) overdue: BTreeMap<NodeId, BTreeMap<u64, Rc<SequencedTransfer>>>,
     pub(crate) expiry: Expiry,
     /// Limits the requests that timers repeat. Their timeout is a setting of the protocol, because
     /// it also decides when a transfer aborts.
-    retransmission: RetransmissionPolicy,
+    pub(crate) retransmission: RetransmissionPolicy,
     /// The current step handles a timeout, so any request that it sends has been sent before.
     is_retransmitting: bool,
     /// Records collected since `begin_batch`.
@@ -105,6 +107,7 @@ impl BankNode {
             waiters: Vec::new(),
             reorder_buffer: BTreeMap::new(),
             funds_checks: BTreeMap::new(),
+            overdue: BTreeMap::new(),
             expiry: Expiry::default(),
             retransmission: RetransmissionPolicy::new(id, settings.timeout, settings.timeout),
             is_retransmitting: false,
@@ -481,9 +484,7 @@ impl BankNode {
             Protocol::Percolator => Self::on_percolator_timeout,
             Protocol::Parallel => Self::on_parallel_timeout,
             Protocol::Saga | Protocol::Queued => Self::on_saga_timeout,
-            // A shard answers nothing until the gap in its sequence is filled, so a budget might
-            // withhold the one transfer that it needs. The sequencer's window limits the load.
-            Protocol::Calvin => return self.send_sequenced(txn, ctx),
+            Protocol::Calvin => return self.on_sequencer_timeout(txn, ctx),
             Protocol::Escrow | Protocol::Counters => return,
         };
         self.retransmitting(|node| on_timeout(node, txn, ctx));

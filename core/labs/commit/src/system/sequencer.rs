@@ -18,6 +18,7 @@ use super::coordinator::{ActiveTransfer, CoordinatorPhase};
 use super::message::{AttemptId, BankEventKind, Message, Timer, Transfer, TransferOutcome};
 use super::node::{BankNode, Ctx};
 use super::wal::WalRecord;
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -73,8 +74,11 @@ impl BankNode {
         let sequenced =
             Rc::new(SequencedTransfer { transfer, sequence, predecessors, sequencer: ctx.id });
         self.track_sequenced_transfer(&sequenced);
-        self.log_forced(WalRecord::Sequenced(sequenced), ctx);
-        self.send_sequenced(txn, ctx);
+        self.log_forced(WalRecord::Sequenced(sequenced.clone()), ctx);
+        for shard in shards {
+            self.send(shard, Message::Execute(sequenced.clone()), ctx);
+        }
+        ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
         self.emit(txn, BankEventKind::Sequenced(sequence), ctx);
     }
 
@@ -90,17 +94,28 @@ impl BankNode {
         self.active_transfers.insert(sequenced.transfer.txn, active);
     }
 
-    /// Sends a transfer to the participants that have not acknowledged it.
-    pub(crate) fn send_sequenced(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
+    /// Queues a transfer for the participants that have not acknowledged it.
+    pub(crate) fn on_sequencer_timeout(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let sequenced = self.state.unacked_sequenced.get(&txn).cloned();
         let (Some(sequenced), Some(active)) = (sequenced, self.active_transfers.get(&txn)) else {
             return;
         };
-        let shards: Vec<NodeId> = active.unconfirmed_shards().collect();
-        for shard in shards {
-            self.send(shard, Message::Execute(sequenced.clone()), ctx);
+        for shard in Vec::from_iter(active.unconfirmed_shards()) {
+            self.overdue.entry(shard).or_default().insert(sequenced.sequence, sequenced.clone());
+            self.resend_overdue(shard, ctx);
         }
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
+    }
+
+    /// Spends a shard's retransmission budget on its oldest transfers first. The shard answers
+    /// nothing until the gap in its sequence is filled, so any other order could waste the budget.
+    fn resend_overdue(&mut self, shard: NodeId, ctx: Ctx<'_, '_>) {
+        while let Some(oldest) = self.overdue.get_mut(&shard).and_then(BTreeMap::first_entry)
+            && self.retransmission.try_retransmit(shard, ctx.now)
+        {
+            let sequenced = oldest.remove();
+            self.send(shard, Message::Execute(sequenced), ctx);
+        }
     }
 
     /// Tells the client the outcome, at most once. Only insufficient funds can abort a transfer.
@@ -127,6 +142,10 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         self.report_outcome(txn, commit, ctx);
+        if let Some(overdue) = self.overdue.get_mut(&from) {
+            overdue.retain(|_, sequenced| sequenced.transfer.txn != txn);
+        }
+        self.resend_overdue(from, ctx);
         let Some(active) = self.active_transfers.get_mut(&txn) else { return };
         active.confirm(from);
         if active.is_confirmed_by_all() {

@@ -141,6 +141,8 @@ struct NodeLiveness {
     /// doubles its timeout until the queue is empty, so that the task ends even if sending a single
     /// item delays heartbeats for longer than `suspect_after` (Chandra and Toueg, 1996).
     timeout_doublings: u32,
+    /// The acknowledgements in a row that have shown an outdated map.
+    outdated_acks: u32,
     /// Changes when the node restarts; 0 until the node has reported it.
     incarnation: u64,
     /// Changes when the node's disk is wiped.
@@ -229,6 +231,7 @@ impl Controller {
             lease_start: Time::ZERO,
             was_suspected_while_streaming: false,
             timeout_doublings: 0,
+            outdated_acks: 0,
             incarnation: 0,
             disk_id: 0,
             name: None,
@@ -363,9 +366,7 @@ impl Controller {
                 self.record_heartbeat(from, incarnation, first_boot, disk_id, ctx);
                 let liveness = self.liveness_mut(from, ctx.now);
                 liveness.lease_start = liveness.lease_start.max(sent_at);
-                if epoch < self.persistent.cluster_map.epoch {
-                    ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
-                }
+                self.resend_map_if_outdated(from, epoch, ctx);
             }
             Message::GetClusterMap => {
                 ctx.send(from, Message::ClusterMap(self.persistent.cluster_map.clone()));
@@ -450,6 +451,19 @@ impl Controller {
         self.all_caught_up = false;
         self.save(ctx);
         for node in nodes {
+            ctx.send(node, Message::ClusterMap(self.persistent.cluster_map.clone()));
+        }
+    }
+
+    /// Sends the map again for the first, second, fourth and eighth outdated acknowledgement, and
+    /// so on. On a slow card, a copy for each would delay the heartbeats until every node is
+    /// suspected, which causes yet more maps.
+    fn resend_map_if_outdated(&mut self, node: NodeId, epoch: u32, ctx: &mut ProcessContext<'_>) {
+        const MAX_ACKS_BETWEEN_COPIES: u32 = 32;
+        let is_outdated = epoch < self.persistent.cluster_map.epoch;
+        let acks = &mut self.liveness_mut(node, ctx.now).outdated_acks;
+        *acks = if is_outdated { *acks + 1 } else { 0 };
+        if is_outdated && (acks.is_power_of_two() || acks.is_multiple_of(MAX_ACKS_BETWEEN_COPIES)) {
             ctx.send(node, Message::ClusterMap(self.persistent.cluster_map.clone()));
         }
     }

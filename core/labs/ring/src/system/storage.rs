@@ -198,6 +198,7 @@ pub struct Storage {
     retransmit_timer: RetransmitTimer,
     retransmission: RetransmissionPolicy,
     resend_queues: ResendQueues,
+    batch_retransmission: RetransmissionPolicy,
     version_clock: VersionClock,
     /// The node may have missed writes since this reading of the version clock. Versions begin
     /// with such a timestamp, and the later ones must be compared with the other owners' copies.
@@ -209,8 +210,9 @@ pub struct Storage {
 const RETRANSMIT_INTERVAL: Duration = Duration::millis(200);
 /// The longest that a slow peer is given to acknowledge a write before it is sent again.
 const MAX_WRITE_TIMEOUT: Duration = Duration::seconds(2);
-/// Initial batch timeout; longer because batches queue, and doubled on each retry.
-const BATCH_TIMEOUT: Duration = Duration::seconds(1);
+/// The bounds of the timeout of batches and offers, which is longer because they queue.
+const MIN_BATCH_TIMEOUT: Duration = Duration::seconds(1);
+const MAX_BATCH_TIMEOUT: Duration = Duration::seconds(60);
 /// How often `Hello` is resent in the absence of heartbeats.
 const HELLO_INTERVAL: Duration = Duration::millis(500);
 /// After this long without a heartbeat, the node assumes that the controller has forgotten it.
@@ -257,6 +259,11 @@ impl Storage {
                 MAX_WRITE_TIMEOUT,
             ),
             resend_queues: ResendQueues::new(),
+            batch_retransmission: RetransmissionPolicy::new(
+                ctx.id,
+                MIN_BATCH_TIMEOUT,
+                MAX_BATCH_TIMEOUT,
+            ),
             version_clock: VersionClock::default(),
             reconcile_from: (!first_boot).then_some(0),
         };
@@ -449,8 +456,9 @@ impl Storage {
         let target_delay = self.config.target_queueing_delay();
         if epoch <= self.cluster_map.epoch
             && let Some(stream) = self.streams.get_mut(&from)
-            && stream.acknowledge(from, request_id, received_at, ctx.now, target_delay)
+            && let Some(sent) = stream.acknowledge(from, request_id, received_at, target_delay)
         {
+            sent.on_answer(from, &mut self.batch_retransmission, ctx.now);
             self.fill_window(me, from, ctx);
             self.report_phase_done(me, ctx);
         } else {

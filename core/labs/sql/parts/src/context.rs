@@ -194,6 +194,12 @@ impl PartContext<'_> {
         self.submit(Some(ClientId::Part(self.part, session)), sql.into(), token);
     }
 
+    /// Runs a health check through the gateway with this index. Unlike other statements, it does
+    /// not wait for a schema change that holds its table, but fails with `LockNotAvailable`.
+    pub fn probe(&mut self, gateway: u32, sql: impl Into<Sql>, token: u64) {
+        self.execute(crate::session::FIRST_PROBE_SESSION + gateway, sql, token);
+    }
+
     /// Connects one of the part's own sessions to the gateways of a region. Without a region, the
     /// session stays where it is.
     pub fn locate(&mut self, session: u32, region: Option<RegionId>) {

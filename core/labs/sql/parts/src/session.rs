@@ -23,7 +23,16 @@ pub enum ClientId {
     Shared(u32),
 }
 
+/// A part's session with this number plus `g` sends its health checks through gateway `g`.
+pub(crate) const FIRST_PROBE_SESSION: u32 = 1 << 31;
+
 impl ClientId {
+    /// The index of the gateway that the session probes, if it is one for health checks.
+    pub fn probed_gateway(&self) -> Option<usize> {
+        let Self::Part(_, session) = self else { return None };
+        Some(session.checked_sub(FIRST_PROBE_SESSION)? as usize)
+    }
+
     /// The name of the session of the workload client with this number.
     pub fn workload_name(number: u32) -> String {
         shardlab_workload::session_name(number)

@@ -7,12 +7,14 @@ use crate::language::command::SqlCommand;
 use crate::parts::limits::Limits;
 use crate::parts::{Deployment, PartId, Payload};
 use crate::system::event::{Alert, StatementOutcome};
+use crate::system::machine::ProcessContext;
 use crate::system::service::SqlService;
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use shardlab_base::hash::tagged;
+use shardlab_base::machine::Admission;
 use shardlab_base::{Duration, MessageClass, NodeId, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_sharding::configuration::{Configuration, ReplicaGroup, ShardId};
@@ -50,6 +52,12 @@ pub enum Message {
         epoch: u64,
         /// The sequence numbers of the node's running statements, which need no retransmission.
         running: Rc<[u64]>,
+        /// The `sent_at` of the latest `Ping` that the gateway has received.
+        ping_sent_at: Unhashed<Time>,
+    },
+    /// A leading part of a large statement or result, which shows that the rest is on its way.
+    Segment {
+        is_result: bool,
     },
 
     /// A gateway's request to the group that it believes to hold the shard.
@@ -90,11 +98,11 @@ pub enum Message {
 
 tagged!(Message {
     0 Sharding(payload), 1 Statement(payload), 2 Result { connection, seq, outcome },
-    3 Ping(payload), 4 Pong { epoch, running }, 5 Shard(group, call), 6 ShardReply(payload),
+    3 Ping(payload), 4 Pong { epoch, running, ping_sent_at }, 5 Shard(group, call), 6 ShardReply(payload),
     7 NotLeader { id, leader }, 8 NotServed { id, holder }, 9 Cancel(payload),
     10 Abandoned(payload), 11 Metadata(payload), 12 MetadataReplies(payload),
     13 ReportNow(payload), 14 Work { id, rows }, 15 Deploy(payload), 16 Part(part, payload),
-    17 RequestWork { id, entries },
+    17 RequestWork { id, entries }, 18 Segment { is_result },
 });
 
 /// One SQL statement on a connection to a gateway.
@@ -114,6 +122,8 @@ pub struct StatementRequest {
     /// The statement is a part's or the cluster's own work, such as the switch of a hot key. It may be
     /// what ends an overload, so it does not queue behind the clients.
     pub is_background: bool,
+    /// The statement is a health check; see `PartContext::probe`.
+    pub is_probe: Unhashed<bool>,
     /// The connection pool and throttle that the gateway must apply to the statement, if any.
     pub limits: Option<Rc<Limits>>,
     /// The error with which a part has refused the statement. The gateway returns it instead of
@@ -262,6 +272,7 @@ impl Hash for MetadataReplies {
 
 /// The simulated size of one element of a list in a message.
 const ITEM_BYTES: u64 = 16;
+const SEGMENT_BYTES: u64 = 16 << 10;
 
 /// The kinds of message that an idle cluster sends.
 pub(crate) const BACKGROUND_KINDS: &[&str] = &[
@@ -303,8 +314,32 @@ impl Message {
     /// The message's simulated size on the network.
     #[must_use]
     pub fn bytes(&self) -> u64 {
+        self.whole_bytes() - self.segment_count() * SEGMENT_BYTES
+    }
+
+    /// The number of `Segment`s that carry the beginning of a statement or a result.
+    fn segment_count(&self) -> u64 {
+        let is_on_connection = matches!(self, Self::Statement(_) | Self::Result { .. });
+        if is_on_connection { (self.whole_bytes() - HEADER_BYTES) / SEGMENT_BYTES } else { 0 }
+    }
+
+    /// Sends a statement or a result, after the segments that carry its beginning. A large message
+    /// holds up the keep-alives behind it, so its receiver would otherwise take the sender for dead.
+    pub(crate) fn send_in_segments(
+        self,
+        to: NodeId,
+        admission: Admission,
+        ctx: &mut ProcessContext<'_>,
+    ) {
+        let is_result = matches!(self, Self::Result { .. });
+        (0..self.segment_count()).for_each(|_| ctx.send(to, Self::Segment { is_result }));
+        ctx.send_with(to, self, admission);
+    }
+
+    fn whole_bytes(&self) -> u64 {
         match self {
             Self::Sharding(message) => message.bytes(),
+            Self::Segment { .. } => SEGMENT_BYTES,
             Self::Statement(request) => HEADER_BYTES + request.text.len() as u64,
             Self::Result { outcome, .. } => {
                 let rows = outcome.result.reply().into_iter().flat_map(|reply| &reply.rows);
@@ -342,8 +377,8 @@ impl Message {
         match self {
             Self::Sharding(message) => message.kind(),
             _ if self.is_metadata_heartbeat() => "heartbeat",
-            Self::Statement(_) => "statement",
-            Self::Result { .. } => "result",
+            Self::Statement(_) | Self::Segment { is_result: false } => "statement",
+            Self::Result { .. } | Self::Segment { is_result: true } => "result",
             // `Deploy` is repeated even if no part is new, and shows that its sender is up.
             Self::Ping(_) | Self::Pong { .. } | Self::Deploy(_) => "keep-alive",
             Self::Part(_, payload) => payload.kind(),
@@ -378,6 +413,7 @@ impl Message {
             | Self::Metadata(_)
             | Self::MetadataReplies(_)
             | Self::ReportNow(_) => MessageClass::Control,
+            Self::Segment { .. } => MessageClass::Data,
             Self::Part(_, payload) => payload.class(),
             // `Cancel` and `Work` are not periodic, but neither is a step of the protocol: one only
             // saves effort, and the other never leaves its node. They share the class of heartbeats

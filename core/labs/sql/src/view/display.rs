@@ -143,6 +143,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::Part(_, payload) => payload.describe(),
         Message::Deploy(parts) => format!("run {}", pluralize(parts.len(), "part")),
         Message::Cancel(_) => "cancel hedged read".into(),
+        Message::Segment { .. } => format!("part of a large {}", message.kind()),
         Message::Ping(_)
         | Message::Pong { .. }
         | Message::NotLeader { .. }

@@ -30,6 +30,8 @@ pub struct BlockStatus {
     pub has_savepoints: bool,
     /// Ending the block would let other transactions change what it has locked or read.
     pub holds_locks_or_snapshot: bool,
+    /// The isolation level promises one snapshot for the whole block.
+    pub keeps_snapshot: bool,
     pub modes: TransactionModes,
 }
 
@@ -120,6 +122,7 @@ impl Cluster {
             has_savepoints: !txn.savepoints.is_empty(),
             holds_locks_or_snapshot: !txn.participants.all.is_empty()
                 || (txn.keeps_snapshot() && txn.id.is_some()),
+            keeps_snapshot: txn.keeps_snapshot(),
             modes: txn.modes,
         })
     }

@@ -115,12 +115,19 @@ impl StatementStart {
 impl Replan {
     /// Decides how to go on, now that a reply of the metadata service has brought the latest
     /// catalog.
-    pub(crate) fn advance(self, cx: &SessionContext<'_>) -> SqlResult<JobState> {
+    pub(crate) fn advance(
+        self,
+        cx: &SessionContext<'_>,
+        fails_when_held: bool,
+    ) -> SqlResult<JobState> {
         let start = JobState::Start(self.statement);
         if self.planned_with < cx.gateway.committed_catalog.version {
             return Ok(start);
         }
         match self.rejection {
+            Rejection::Held if fails_when_held => {
+                Err(SqlError::new(SqlState::LockNotAvailable, "a schema change holds the table"))
+            }
             Rejection::Held => Ok(JobState::Sleep(Box::new(start))),
             Rejection::SnapshotTooOld => Ok(start),
             // The plan was current, so the transaction's lease has been fenced off or the shard has

@@ -65,7 +65,9 @@ impl Controller {
             self.requeue(Some(task.clone()));
             self.abort_task(ctx);
             self.report_blocked(task, &[node], ctx);
-            self.liveness.remove(&node);
+            let liveness = self.liveness_mut(node, Time::ZERO);
+            liveness.name = None;
+            liveness.was_suspected_while_streaming = true;
         }
         self.advance(ctx);
     }

@@ -16,8 +16,9 @@
 //!
 //! The [crate documentation](crate) defines the terms.
 
+use super::Storage;
+use super::retransmission::Transmission;
 use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
-use super::{BATCH_TIMEOUT, Storage};
 use crate::system::bugs::Bug;
 use crate::system::machine::ProcessContext;
 use crate::system::map::MigrationPhase;
@@ -25,16 +26,13 @@ use crate::system::message::{Batch, Message, OfferedKey};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_base::{Duration, NodeId, Time};
+use shardlab_base::NodeId;
 use shardlab_storage::{Key, Version};
 
 const MAX_OFFER_KEYS: usize = 256;
 
 /// Approximate size of a key and its version in an offer.
 const OFFERED_KEY_BYTES: u64 = 20;
-
-/// Caps the exponential backoff.
-const MAX_OFFER_TIMEOUT: Duration = Duration::seconds(8);
 
 /// An offer that waits for room in the window.
 #[derive(Clone, Debug)]
@@ -49,10 +47,7 @@ struct Offer {
     keys: Rc<Vec<OfferedKey>>,
     /// Owners that have not yet confirmed every key.
     unconfirmed_owners: Vec<NodeId>,
-    sent_at: Time,
-    timeout: Duration,
-    /// A repeated offer gives no delay sample, because it is unknown which copy a reply answers.
-    was_repeated: bool,
+    transmission: Transmission,
 }
 
 /// Cleanup progress, valid for the current epoch only.
@@ -144,13 +139,8 @@ impl Storage {
             for &owner in &owners {
                 ctx.send(owner, Message::Offer { request_id, epoch, keys: keys.clone() });
             }
-            let offer = Offer {
-                keys,
-                unconfirmed_owners: owners,
-                sent_at: ctx.now,
-                timeout: BATCH_TIMEOUT,
-                was_repeated: false,
-            };
+            let transmission = Transmission::new(ctx.now);
+            let offer = Offer { keys, unconfirmed_owners: owners, transmission };
             self.cleanup.in_flight.insert(request_id, offer);
             self.retransmit_timer.ensure_set(ctx);
         }
@@ -158,15 +148,10 @@ impl Storage {
 
     pub(super) fn retransmit_offers(&mut self, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
-        for (request_id, offer) in self.cleanup.in_flight.iter_mut() {
-            if ctx.now.since(offer.sent_at) >= offer.timeout {
-                offer.sent_at = ctx.now;
-                offer.was_repeated = true;
-                offer.timeout = (offer.timeout + offer.timeout).min(MAX_OFFER_TIMEOUT);
-                for &owner in &offer.unconfirmed_owners {
-                    let (request_id, keys) = (*request_id, offer.keys.clone());
-                    ctx.send(owner, Message::Offer { request_id, epoch, keys });
-                }
+        let policy = &mut self.batch_retransmission;
+        for (&request_id, offer) in &mut self.cleanup.in_flight {
+            for owner in offer.transmission.repeat_to(&offer.unconfirmed_owners, policy, ctx.now) {
+                ctx.send(owner, Message::Offer { request_id, epoch, keys: offer.keys.clone() });
             }
         }
     }
@@ -220,8 +205,9 @@ impl Storage {
         if !offer.unconfirmed_owners.contains(&from) {
             return;
         }
-        if !offer.was_repeated {
-            let delay_micros = ctx.now.since(offer.sent_at).0 as i64;
+        offer.transmission.on_answer(from, &mut self.batch_retransmission, ctx.now);
+        if !offer.transmission.was_repeated {
+            let delay_micros = ctx.now.since(offer.transmission.last_sent_at).0 as i64;
             let bytes = OFFERED_KEY_BYTES * offer.keys.len() as u64;
             let sample = DelaySample { peer: from, delay_micros, bytes };
             self.cleanup.window.adjust(sample, self.config.target_queueing_delay());
@@ -265,8 +251,8 @@ impl Storage {
             && offer.unconfirmed_owners.contains(&from)
         {
             // The exchange is making progress, so a retransmission would only duplicate it.
-            offer.sent_at = ctx.now;
-            offer.was_repeated = true;
+            offer.transmission = Transmission::new(ctx.now);
+            offer.transmission.was_repeated = true;
             ctx.send(from, Message::Offer { request_id, epoch, keys: offer.keys.clone() });
         }
     }

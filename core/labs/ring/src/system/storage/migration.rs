@@ -17,6 +17,7 @@
 //! deletes keys as soon as they are sent.
 
 use super::Storage;
+use super::retransmission::Transmission;
 use super::stream::{InFlightBatch, Stream};
 use crate::system::bugs::Bug;
 use crate::system::machine::ProcessContext;
@@ -187,13 +188,10 @@ impl Storage {
             // `next_request_id` cannot be called while `stream` is borrowed.
             self.last_request_id = self.last_request_id.wrapping_add(1);
             let request_id = self.last_request_id;
-            let in_flight = InFlightBatch {
-                batch: batch.clone(),
-                sent_at: ctx.now,
-                timeout: stream.batch_timeout,
-                was_retransmitted: false,
-            };
-            stream.in_flight.insert(request_id, in_flight);
+            let transmission = Transmission::new(ctx.now);
+            stream
+                .in_flight
+                .insert(request_id, InFlightBatch { batch: batch.clone(), transmission });
             let records = self.recent_writes.records_for(&batch);
             ctx.send(to, Message::Batch { request_id, epoch, batch, records });
             // Any batch may be lost, so keep the retransmission timer set.
@@ -204,15 +202,12 @@ impl Storage {
         }
     }
 
-    /// Resends the batches that have timed out, and doubles their timeouts.
     pub(super) fn retransmit_batches(&mut self, ctx: &mut ProcessContext<'_>) {
         let epoch = self.cluster_map.epoch;
         for (&to, stream) in &mut self.streams {
             for (&request_id, in_flight) in &mut stream.in_flight {
-                if ctx.now.since(in_flight.sent_at) >= in_flight.timeout {
-                    in_flight.sent_at = ctx.now;
-                    in_flight.timeout = in_flight.timeout + in_flight.timeout;
-                    in_flight.was_retransmitted = true;
+                let policy = &mut self.batch_retransmission;
+                for to in in_flight.transmission.repeat_to(&[to], policy, ctx.now) {
                     let batch = in_flight.batch.clone();
                     let records = self.recent_writes.records_for(&batch);
                     ctx.send(to, Message::Batch { request_id, epoch, batch, records });

@@ -6,7 +6,7 @@
 //! For example, if two batches in flight fill the window, a third waits until an acknowledgement
 //! makes room. A slow receiver thus slows the sender down instead of being flooded.
 
-use super::BATCH_TIMEOUT;
+use super::retransmission::Transmission;
 use super::window::{DelaySample, MAX_IN_FLIGHT_MESSAGES, SendWindow};
 use crate::system::message::Batch;
 use alloc::collections::BTreeMap;
@@ -14,11 +14,6 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_storage::Item;
-
-/// A batch times out after this many round trips, as after TCP's first measurement (RFC 6298).
-const TIMEOUT_ROUND_TRIPS: u64 = 3;
-/// Limits the effect of one very late acknowledgement, such as that of a paused receiver.
-const MAX_INITIAL_TIMEOUT: Duration = Duration::seconds(8);
 
 /// A snapshot of items for one target. Later writes reach the target through ordinary replication.
 #[derive(Clone, Debug)]
@@ -31,19 +26,13 @@ pub(super) struct Stream {
     pub(super) acked_bytes: u64,
     pub(super) started_at: Time,
     pub(super) window: SendWindow,
-    /// The timeout of the next batch, which follows the round-trip time. With a fixed timeout, each
-    /// batch on a slow card would queue behind needless copies of the last one, and time out too.
-    pub(super) batch_timeout: Duration,
 }
 
 /// A batch that is kept for retransmission until it is acknowledged.
 #[derive(Clone, Debug)]
 pub(super) struct InFlightBatch {
     pub(super) batch: Rc<Batch>,
-    pub(super) sent_at: Time,
-    /// Starts at the stream's `batch_timeout`, and doubles with each retransmission.
-    pub(super) timeout: Duration,
-    pub(super) was_retransmitted: bool,
+    pub(super) transmission: Transmission,
 }
 
 impl Stream {
@@ -56,7 +45,6 @@ impl Stream {
             acked_bytes: 0,
             started_at,
             window: SendWindow::default(),
-            batch_timeout: BATCH_TIMEOUT,
         }
     }
 
@@ -74,30 +62,24 @@ impl Stream {
         self.in_flight.len() < MAX_IN_FLIGHT_MESSAGES && in_flight_bytes < self.window.bytes()
     }
 
-    /// Records that `peer` has stored a batch. Returns false if the batch was not in flight.
+    /// Records that `peer` has stored a batch. Returns `None` if the batch was not in flight.
     pub(super) fn acknowledge(
         &mut self,
         peer: NodeId,
         request_id: u32,
         received_at: Time,
-        now: Time,
         target_delay: Duration,
-    ) -> bool {
-        let Some(sent) = self.in_flight.remove(&request_id) else { return false };
-        let bytes = sent.batch.bytes();
-        self.acked_keys += sent.batch.items.len() as u64;
+    ) -> Option<Transmission> {
+        let InFlightBatch { batch, transmission } = self.in_flight.remove(&request_id)?;
+        let bytes = batch.bytes();
+        self.acked_keys += batch.items.len() as u64;
         self.acked_bytes += bytes;
-        // Measuring from the latest copy gives a lower bound, so a loss never raises the timeout.
-        let round_trip = now.since(sent.sent_at);
-        let timeout = Duration(round_trip.0.saturating_mul(TIMEOUT_ROUND_TRIPS));
-        self.batch_timeout = timeout.clamp(BATCH_TIMEOUT, MAX_INITIAL_TIMEOUT);
-        // After a retransmission, it is unknown which copy arrived (Karn's algorithm). The delay is
-        // measured one way, because a round trip would include the receiver's disk.
-        if !sent.was_retransmitted {
-            let delay_micros = received_at.0 as i64 - sent.sent_at.0 as i64;
+        // The delay is measured one way, because a round trip would include the receiver's disk.
+        if !transmission.was_repeated {
+            let delay_micros = received_at.0 as i64 - transmission.last_sent_at.0 as i64;
             self.window.adjust(DelaySample { peer, delay_micros, bytes }, target_delay);
         }
-        true
+        Some(transmission)
     }
 
     pub(super) fn next_item(&mut self) -> Option<Item> {

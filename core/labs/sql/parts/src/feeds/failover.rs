@@ -7,6 +7,9 @@
 //! `promote-after`, the monitor marks the cursor as promoted. The worker's compare-and-set fails
 //! from then on, so no late batch can overwrite the application's writes to the copy.
 //!
+//! A promotion discards writes, so the monitor must not mistake a healthy source for a lost one. It
+//! therefore probes through every gateway, and counts a table that a schema change holds as alive.
+//!
 //! The monitor announces the promotion, and each node's `Router` then replaces the source's name in
 //! its statements. Only a transaction block that has already used the source stays there until it
 //! ends. A node that has just restarted may have missed the promotion, so it fails the statements
@@ -49,22 +52,29 @@ const MIN_PROBE_INTERVAL: Duration = Duration::millis(10);
 /// outage of the whole cluster, the cursor may merely be the first to answer.
 const MIN_CURSOR_REPLIES: u32 = 3;
 
-/// The monitor's three statements. The discriminant of each is its token.
+/// The monitor's statements.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Request {
-    Probe,
+    Probe { gateway: u32 },
     ReadCursor,
     Promote,
 }
 
 impl Request {
     fn token(self) -> u64 {
-        self as u64
+        match self {
+            Self::ReadCursor => 0,
+            Self::Promote => 1,
+            Self::Probe { gateway } => 2 + u64::from(gateway),
+        }
     }
 
-    fn from_token(token: u64) -> Option<Self> {
-        let all = [Self::Probe, Self::ReadCursor, Self::Promote];
-        all.into_iter().find(|request| request.token() == token)
+    fn from_token(token: u64) -> Self {
+        match token {
+            0 => Self::ReadCursor,
+            1 => Self::Promote,
+            _ => Self::Probe { gateway: (token - 2) as u32 },
+        }
     }
 }
 
@@ -266,7 +276,7 @@ impl Monitor {
         if self.outstanding.insert(request) {
             let cursor = self.router.spec.subscription.cursor_table(&cx.config.options);
             let sql = match request {
-                Request::Probe => self.router.spec.probe.clone(),
+                Request::Probe { .. } => self.router.spec.probe.clone(),
                 // The lock waits for a promotion from before a crash whose outcome is in doubt.
                 Request::ReadCursor if self.router.route.is_none() => cursor.read() + " for update",
                 Request::ReadCursor => cursor.read(),
@@ -275,7 +285,7 @@ impl Monitor {
             match request {
                 // An overloaded shard sheds statements from the shared sessions like any client's.
                 // A busy source would then pass for a lost one, and its latest writes be discarded.
-                Request::Probe => cx.execute(/* session */ 0, sql, request.token()),
+                Request::Probe { gateway } => cx.probe(gateway, sql, request.token()),
                 Request::ReadCursor | Request::Promote => cx.query(sql, request.token()),
             }
         }
@@ -285,6 +295,8 @@ impl Monitor {
     /// as an unknown column, says nothing against the source's shards.
     fn on_probe(&mut self, result: &PartResult, cx: &mut PartContext<'_>) {
         match result {
+            // Only a running shard can report that the table is held.
+            Err(error) if error.state == SqlState::LockNotAvailable => {}
             Err(error) if is_transient(error) => return,
             // Before the backfill, the scenario may simply not have created the source yet.
             Err(error) if self.is_copy_ready => {
@@ -424,7 +436,7 @@ impl Part for Monitor {
     }
 
     fn on_result(&mut self, token: u64, result: PartResult, cx: &mut PartContext<'_>) {
-        let Some(request) = Request::from_token(token) else { return };
+        let request = Request::from_token(token);
         self.outstanding.remove(&request);
         match request {
             Request::Promote if result.is_ok() => {
@@ -436,7 +448,7 @@ impl Part for Monitor {
             // The decision is final, so late probes no longer matter. The timer repeats a failed
             // promotion.
             _ if self.is_promoting => {}
-            Request::Probe => self.on_probe(&result, cx),
+            Request::Probe { .. } => self.on_probe(&result, cx),
             Request::ReadCursor => self.on_cursor(result, cx),
             Request::Promote => {}
         }
@@ -453,7 +465,9 @@ impl Part for Monitor {
         cx.set_timer(PROBE_TIMER, interval.max(MIN_PROBE_INTERVAL).min(cx.config.tick));
         self.announce(cx);
         if !self.is_promoting {
-            self.request(Request::Probe, cx);
+            for gateway in 0..cx.config.gateways.len() as u32 {
+                self.request(Request::Probe { gateway }, cx);
+            }
             self.request(Request::ReadCursor, cx);
         } else if self.router.route == Some(Route::Source) {
             // The promotion has been decided, but is not known to have committed.

@@ -75,8 +75,11 @@ impl Clients {
                 outcome.catalog.iter().for_each(|catalog| self.parts.on_catalog(catalog));
                 self.pool.on_result(connection, seq, outcome, ctx.now);
             }
-            Input::Message { from, message: Message::Pong { epoch, running } } => {
-                self.pool.on_pong(from, epoch, &running, ctx);
+            Input::Message { from, message: Message::Pong { epoch, running, ping_sent_at } } => {
+                self.pool.on_pong(from, epoch, &running, ping_sent_at.0, ctx);
+            }
+            Input::Message { from, message: Message::Segment { .. } } => {
+                self.pool.on_segment(from, ctx.now);
             }
             Input::Message { from, message: Message::Deploy(parts) } => {
                 self.parts.on_announcement(from, &parts, ctx);

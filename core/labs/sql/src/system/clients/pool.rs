@@ -7,7 +7,9 @@
 //! (`gateway/connections.rs`).
 //!
 //! A statement may run for long, as when it waits for a lock. The gateway's keep-alives therefore
-//! list the running statements, and only the others are retransmitted.
+//! list the running statements, and only the others are retransmitted. A large statement or result
+//! may also be in transit for long. A link delivers in order, so neither counts as lost until a
+//! keep-alive that was sent after the statement has been answered.
 //!
 //! The statement on a broken connection fails, and the client's next one opens a new connection.
 //! For example, if a gateway crashes during a SELECT, the client sees a timeout. During a COMMIT,
@@ -70,6 +72,8 @@ struct GatewayStatus {
     /// `None` until the gateway has answered.
     epoch: Option<u64>,
     last_heard: Time,
+    /// When the latest keep-alive that the gateway has answered was sent.
+    answered_ping_sent_at: Time,
 }
 
 /// A client's place in the pool, which outlives its connections.
@@ -148,7 +152,14 @@ impl Pool {
             booted_at: now,
             region: config.geography.region_of(node),
             user_regions: BTreeMap::new(),
-            gateways: vec![GatewayStatus { epoch: None, last_heard: now }; config.gateways.len()],
+            gateways: vec![
+                GatewayStatus {
+                    epoch: None,
+                    last_heard: now,
+                    answered_ping_sent_at: now
+                };
+                config.gateways.len()
+            ],
             sessions: BTreeMap::new(),
             owners: BTreeMap::new(),
             next_connection: index as u32 * CONNECTIONS_PER_NODE,
@@ -247,9 +258,12 @@ impl Pool {
     /// gateway that has recovered.
     fn connect(&mut self, client: &ClientId, now: Time) -> Option<Connection> {
         let session = self.sessions.get(client)?;
-        let gateway = self
-            .regional_gateway(client, session.number, now)
-            .or_else(|| self.choose_gateway(session.number, now));
+        let gateway = match client.probed_gateway() {
+            Some(probed) => self.is_up(probed, now).then_some(probed),
+            None => self
+                .regional_gateway(client, session.number, now)
+                .or_else(|| self.choose_gateway(session.number, now)),
+        };
         let is_sent = session.statement.as_ref()?.sent_at.is_some();
         if let Some(connection) = session.connection {
             // A sent statement, an open block and a script's settings are tied to the connection.
@@ -307,16 +321,14 @@ impl Pool {
             text: statement.text.clone(),
             is_scripted,
             is_background,
+            is_probe: Unhashed(client.probed_gateway().is_some()),
             refusal: Unhashed(statement.refusal.clone()),
         };
         // A statement cannot expire, because its timeout begins at the gateway.
         let admission =
             if statement.is_new_work { Admission::NEW_WORK } else { Admission::default() };
-        ctx.send_with(
-            self.config.gateways[gateway],
-            Message::Statement(Rc::new(request)),
-            admission,
-        );
+        let gateway = self.config.gateways[gateway];
+        Message::Statement(Rc::new(request)).send_in_segments(gateway, admission, ctx);
     }
 
     /// Ends the client's statement without an answer from the gateway.
@@ -351,11 +363,18 @@ impl Pool {
         self.completed.push_back(Completion { client: client.clone(), outcome });
     }
 
+    pub(super) fn on_segment(&mut self, from: NodeId, now: Time) {
+        if let Some(index) = self.config.gateways.iter().position(|node| *node == from) {
+            self.gateways[index].last_heard = now;
+        }
+    }
+
     pub(super) fn on_pong(
         &mut self,
         from: NodeId,
         epoch: u64,
         running: &[u64],
+        ping_sent_at: Time,
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(index) = self.config.gateways.iter().position(|node| *node == from) else {
@@ -374,6 +393,7 @@ impl Pool {
         self.gateways[index] = GatewayStatus {
             epoch: self.gateways[index].epoch.max(Some(epoch)),
             last_heard: ctx.now,
+            answered_ping_sent_at: self.gateways[index].answered_ping_sent_at.max(ping_sent_at),
         };
         if has_changed {
             self.check_sessions(ctx);
@@ -411,7 +431,8 @@ impl Pool {
         if let (Some(sent_at), Some(connection)) = (statement.sent_at, connection) {
             // Once a statement has been sent, its timeout is the gateway's business.
             let gateway = self.config.gateways[connection.gateway];
-            if self.retransmission.is_overdue(gateway, sent_at, ctx.now)
+            if self.gateways[connection.gateway].answered_ping_sent_at >= sent_at
+                && self.retransmission.is_overdue(gateway, sent_at, ctx.now)
                 && self.retransmission.try_retransmit(gateway, ctx.now)
             {
                 self.send(client, ctx);

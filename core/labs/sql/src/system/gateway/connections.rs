@@ -27,10 +27,12 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::Time;
+use shardlab_base::machine::Admission;
 use shardlab_sql::gateway::Job;
 use shardlab_sql::parse::{ParsedStatement, parse};
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::{Dialect, SqlError, SqlResult, SqlState};
+use shardlab_workload::Unhashed;
 
 /// All connections are closed after this many ticks without a keep-alive.
 const IDLE_TICKS: u64 = 10;
@@ -88,7 +90,9 @@ pub(super) fn new_job(request: &StatementRequest, config: &ClusterConfig) -> Sql
     let statements: Result<[_; 1], _> = parse(&request.text, Dialect::Postgres)?.try_into();
     let [ParsedStatement { statement, .. }] = statements
         .map_err(|_| SqlError::new(SqlState::SyntaxError, "expected exactly one statement"))?;
-    Ok(Job::new(request.connection, Rc::new(corrupt_statement(statement, config))))
+    let mut job = Job::new(request.connection, Rc::new(corrupt_statement(statement, config)));
+    job.fails_when_held = request.is_probe.0;
+    Ok(job)
 }
 
 impl Gateway {
@@ -138,10 +142,9 @@ impl Gateway {
             Some(Connection { request: last, outcome: Some(outcome) })
                 if last.seq == request.seq =>
             {
-                return ctx.send(
-                    from,
-                    Message::Result { connection: id, seq: last.seq, outcome: Rc::clone(outcome) },
-                );
+                let outcome = Rc::clone(outcome);
+                let result = Message::Result { connection: id, seq: last.seq, outcome };
+                return result.send_in_segments(from, Admission::default(), ctx);
             }
             // A copy of the running statement, or of an older one.
             Some(connection) if connection.request.seq >= request.seq => return,
@@ -176,7 +179,14 @@ impl Gateway {
         let outcome =
             Rc::new(StatementOutcome { in_block: self.engine.in_transaction_block(id), ..outcome });
         connection.outcome = Some(Rc::clone(&outcome));
-        ctx.send(owner, Message::Result { connection: id, seq: connection.request.seq, outcome });
+        let result = Message::Result { connection: id, seq: connection.request.seq, outcome };
+        result.send_in_segments(owner, Admission::default(), ctx);
+    }
+
+    /// Acknowledges a part of a large statement, which the node's keep-alives cannot overtake.
+    pub(super) fn on_segment(&mut self, from: NodeId, ctx: &mut ProcessContext<'_>) {
+        self.connections.peers.entry(from).or_default().last_heard = ctx.now;
+        self.send_pong(from, ctx);
     }
 
     /// Closes the connections that a node no longer lists, or all of them if it has restarted.
@@ -218,12 +228,14 @@ impl Gateway {
     }
 
     fn send_pong(&self, node: NodeId, ctx: &mut ProcessContext<'_>) {
-        let epoch = self.connections.peers.get(&node).map_or(0, |peer| peer.epoch);
+        let peer = self.connections.peers.get(&node);
+        let epoch = peer.map_or(0, |peer| peer.epoch);
+        let ping_sent_at = Unhashed(peer.map_or_default(|peer| peer.last_ping.sent_at));
         let open = self.connections.open.iter();
         let running = open
             .filter(|(id, connection)| connection.outcome.is_none() && self.owner(**id) == node);
         let running = running.map(|(_, connection)| connection.request.seq).collect();
-        ctx.send(node, Message::Pong { epoch, running });
+        ctx.send(node, Message::Pong { epoch, running, ping_sent_at });
     }
 
     /// Closes those connections of `node` that `is_closed` selects, and cancels their statements.

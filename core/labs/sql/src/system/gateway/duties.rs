@@ -241,6 +241,7 @@ impl Gateway {
             // The user sees a new shard in the history, like a statement of their own.
             is_scripted: text == ADD_SHARD,
             is_background: true,
+            is_probe: Unhashed(false),
         };
         if let Ok(job) = new_job(&request, &self.config) {
             self.engine.open_session(connection, Rc::clone(&request.client));

@@ -123,6 +123,7 @@ impl Gateway {
         }
         match message {
             Message::Statement(request) => self.on_statement(request, ctx),
+            Message::Segment { .. } => self.on_segment(from, ctx),
             Message::Ping(ping) => self.on_ping(from, &ping, ctx),
             Message::ShardReply(reply) => self.update_round(reply.id, ctx, |round, router, ctx| {
                 round.on_reply(from, reply, router, ctx);
