@@ -18,7 +18,6 @@ pub struct KeySet {
     /// The hash of each key.
     positions: Vec<u64>,
     sorted_sample_indexes: Vec<u32>,
-    hash_histogram: Vec<u32>,
     distinct_count: u64,
     max_frequency: u64,
     repeated_keys: Vec<KeyRows>,
@@ -37,15 +36,6 @@ const SAMPLE_SIZE: usize = 4_096;
 
 /// Limit on the total size of all keys.
 pub const MAX_TOTAL_KEY_BYTES: usize = 256 << 20;
-
-/// The resolution of the histogram of hashes: one bucket per degree of a ring.
-pub const DENSITY_BUCKETS: usize = 360;
-
-/// The histogram bucket that counts a key at `position`.
-#[must_use]
-pub fn density_bucket(position: u64) -> usize {
-    scale_hash(position, DENSITY_BUCKETS)
-}
 
 /// Collects keys one at a time, so that the caller can generate them over several steps.
 #[derive(Clone, Debug, Default)]
@@ -75,10 +65,6 @@ impl KeySetBuilder {
         set.bytes.extend_from_slice(key);
         set.ends.push(set.bytes.len() as u32);
         set.positions.push(position);
-        if set.hash_histogram.is_empty() {
-            set.hash_histogram.resize(DENSITY_BUCKETS, 0);
-        }
-        set.hash_histogram[density_bucket(position)] += 1;
         true
     }
 
@@ -118,12 +104,6 @@ impl KeySetBuilder {
 }
 
 impl KeySet {
-    /// Histogram of hashes over `DENSITY_BUCKETS` equal buckets; empty without keys.
-    #[must_use]
-    pub fn hash_histogram(&self) -> &[u32] {
-        &self.hash_histogram
-    }
-
     /// Whether a size limit kept some keys out of the set.
     #[must_use]
     pub fn is_truncated(&self) -> bool {

@@ -98,16 +98,6 @@ impl Range {
         })
     }
 
-    /// How many keys lie in each range.
-    #[must_use]
-    pub fn keys_per_range(&self, keys: &KeySet) -> Vec<u32> {
-        let mut counts = alloc::vec![0; self.partitions.len()];
-        for index in self.find_all(keys, 0..keys.len()) {
-            counts[index] += 1;
-        }
-        counts
-    }
-
     /// Indexes of the ranges overlapping `from..to`, which always include the range of `from`.
     #[must_use]
     pub fn overlapping(&self, from: &[u8], to: &[u8]) -> core::ops::Range<usize> {

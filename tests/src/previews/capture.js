@@ -5,49 +5,7 @@ const CARD_SIZE = [392, 207];
 const HERO_SIZES = { wide: [802, 530], narrow: [340, 440] };
 
 /** Elements that add nothing to a static preview. The page defines the hatch pattern for all cards. */
-const UNUSED = `canvas, title, defs:has(#hatch), .visually-hidden, .node-halo, [class$="-hit-area"], .placement-background,
-  path:not([d]), path[d=""]`;
-
-const round = (value) => Math.round(value * 10) / 10;
-
-/**
- * Replaces a path of many ring sectors or radial ticks by a dashed circle, which looks the same
- * and needs two small integers per mark instead of up to 18 numbers.
- */
-function replaceWithDashes(path) {
-  const ring = path.closest("g:has(.arcs-background, .placement-background)")?.querySelector(".arcs-background, .placement-background");
-  const marks = (path.getAttribute("d") ?? "").split("M").slice(1);
-  if (!ring || marks.length < 12) return;
-  const [cx, cy] = ["cx", "cy"].map((name) => Number(ring.getAttribute(name)));
-  const polar = (command) => {
-    const [x, y] = command.match(/-?[\d.]+/g).slice(-2);
-    return { radius: Math.hypot(x - cx, y - cy), turn: (Math.atan2(y - cy, x - cx) / (2 * Math.PI) + 1) % 1 };
-  };
-  const corners = marks.map((mark) => mark.split(/[AL]/).map(polar));
-  const radii = [corners[0][0].radius, corners[0].at(-1).radius];
-  const radius = (radii[0] + radii[1]) / 2;
-  const isSector = path.matches(".arc");
-
-  // Rasterize the circumference in half pixels, then run-length encode it.
-  const cells = new Array(Math.round(4 * Math.PI * radius)).fill(false);
-  for (const mark of corners) {
-    const [from, to] = mark.map(({ turn }) => Math.round(turn * cells.length));
-    const [start, length] = isSector ? [from, (to - from + cells.length) % cells.length] : [from + cells.length - 1, 2];
-    for (let i = 0; i < length; i++) cells[(start + i) % cells.length] = true;
-  }
-  const dashes = [0];
-  for (const filled of cells) {
-    if (filled !== (dashes.length % 2 === 1)) dashes.push(0);
-    dashes[dashes.length - 1]++;
-  }
-
-  const circle = document.createElementNS(path.namespaceURI, "circle");
-  const attributes = { cx, cy, r: round(radius), pathLength: cells.length, "stroke-dasharray": dashes.join(" ") };
-  for (const [name, value] of Object.entries(attributes)) circle.setAttribute(name, value);
-  circle.classList.add(...path.classList);
-  circle.style.cssText = `${path.style.cssText} stroke-width: ${round(Math.abs(radii[0] - radii[1]))}`;
-  path.replaceWith(circle);
-}
+const UNUSED = `canvas, title, defs:has(#hatch), .visually-hidden, [class$="-hit-area"], path:not([d]), path[d=""]`;
 
 function removeInvisible(stage) {
   // Sheets reflow, so a wider card shows more rows than this one.
@@ -94,7 +52,6 @@ async function capture(scenario, [width, height], card) {
   const drawing = stage.querySelector(".stage-drawing");
   drawing?.setAttribute("viewBox", `0 0 ${width} ${height}`);
   for (const name of ["width", "height"]) drawing?.setAttribute(name, "100%");
-  stage.querySelectorAll("path:is(.arc, .arc-ticks, .key-marks)").forEach(replaceWithDashes);
   removeInvisible(stage);
   parent.remove();
   if (!stage.childElementCount) throw new Error("the stage is empty");

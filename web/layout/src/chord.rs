@@ -1,5 +1,5 @@
 //! Geometry of messages and data streams between nodes. The cluster drawings move a message's
-//! symbol along a [`Chord`], and draw a stream as a curved one.
+//! symbol along a [`Chord`].
 
 use super::point::{Point, format_px};
 
@@ -59,23 +59,6 @@ impl Chord {
             "M{} {}L{} {}",
             format_px(self.start.x),
             format_px(self.start.y),
-            format_px(self.end.x),
-            format_px(self.end.y)
-        )
-    }
-
-    /// SVG path data for a quadratic curve. The control point is the chord's midpoint, moved away
-    /// from `center` by `bend` times its distance from it (toward it if `bend` is negative).
-    #[must_use]
-    pub fn curved_path(self, center: Point, bend: f64) -> String {
-        let middle = self.start.lerp(self.end, 0.5);
-        let control = center.lerp(middle, 1.0 + bend);
-        format!(
-            "M{} {}Q{} {} {} {}",
-            format_px(self.start.x),
-            format_px(self.start.y),
-            format_px(control.x),
-            format_px(control.y),
             format_px(self.end.x),
             format_px(self.end.y)
         )

@@ -20,7 +20,6 @@
 //! offsets in geometry code were chosen by eye and affect only the appearance.
 
 pub mod before_after;
-pub mod buckets;
 pub mod chart;
 pub mod chord;
 pub mod comparison;
@@ -34,12 +33,10 @@ pub mod matrix;
 pub mod pacing;
 pub mod palette;
 pub mod picture;
-pub mod placement_analysis;
 pub mod placement_comparison;
 pub mod point;
 pub mod precision;
 pub mod ring;
-pub mod ring_layout;
 pub mod scaling;
 pub mod scenario_text;
 pub mod seed_grid;

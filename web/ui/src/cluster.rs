@@ -23,8 +23,7 @@ pub fn strategy_heading(keyword: &str) -> String {
 }
 
 /// The pointer position relative to the stage's SVG.
-#[must_use]
-pub fn pointer_position(event: &MouseEvent) -> Option<Point> {
+pub(crate) fn pointer_position(event: &MouseEvent) -> Option<Point> {
     let target = event.target()?.dyn_into::<web_sys::Element>().ok()?;
     let drawing = target.closest(".stage-drawing").ok()??;
     let bounds = drawing.get_bounding_client_rect();

@@ -116,8 +116,10 @@ const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 #[must_use]
 pub fn capture_visible_drawing() -> Option<SvgImage> {
     let source = document().query_selector(DRAWING_SELECTOR).ok()??;
-    // A lab that shows HTML sheets draws nothing on the stage, so its image would be blank.
-    source.query_selector(":scope > :not(defs)").ok()??;
+    // A lab that is drawn in HTML has nothing in the stage's SVG, so the page stands in for it.
+    if source.query_selector(":scope > :not(defs)").ok()?.is_none() {
+        return page::capture();
+    }
     let chart = source.closest(".chart").ok()?;
     let heading = chart.as_ref().and_then(|chart| chart.query_selector("h3").ok()??.text_content());
     let (page_title, link) = (document().title(), window().location().href().ok()?);

@@ -12,7 +12,7 @@ use crate::views::action::ScenarioAction;
 use crate::widgets::notice::Notice;
 use leptos::prelude::*;
 use shardlab_layout::comparison_spec::ComparisonSpec;
-use shardlab_layout::point::Rect;
+use shardlab_layout::point::{Rect, Size};
 use shardlab_layout::timeline::TimeScale;
 use shardlab_runtime::lab::{Registration, Registry};
 use shardlab_runtime::scenario::required_labs;
@@ -320,6 +320,8 @@ pub struct StageContext {
     pub clusters: Memo<Vec<usize>>,
     /// Bounds of all clusters, by cluster index.
     pub cluster_bounds: Memo<Vec<Rect>>,
+    /// The size of the whole stage.
+    pub size: Memo<Size>,
 }
 
 impl StageContext {

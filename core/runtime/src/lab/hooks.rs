@@ -306,11 +306,6 @@ pub trait InspectionHooks: Setup {
     fn waiting_statements(_process: &Self::Process) -> usize {
         0
     }
-
-    /// Short status labels to draw at a node.
-    fn badges(_process: &Self::Process) -> Vec<String> {
-        Vec::new()
-    }
 }
 
 /// The sender, receiver and size of a message.

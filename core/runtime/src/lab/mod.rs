@@ -69,7 +69,7 @@ pub use key_value::{DriftRange, KeyValueHooks, KeyValueInfo};
 pub use lookahead::Lookahead;
 pub use metrics::{Alert, AttemptOutcome, LeadershipChange, MetricSubject, MetricsCollector};
 pub use placement_view::{
-    ComputedMember, KeyLocation, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
+    ComputedMember, KeyLocation, MemberStatus, MemberView, PlacementView, StreamView,
 };
 pub use precompute::{Precomputation, PrecomputeHooks, WorkLimit};
 pub use read_cost::{MessageRole, ReadAttribution, TimerRole};

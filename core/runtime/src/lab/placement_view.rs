@@ -4,10 +4,9 @@
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde::{Serialize, Serializer};
+use serde::Serialize;
 use shardlab_base::NodeId;
 use shardlab_placement::explain::LookupStep;
-use shardlab_placement::ring::Point;
 use shardlab_placement::{HashedKey, PlacementMap, explain};
 
 /// A node's standing in its cluster's placement map.
@@ -59,21 +58,6 @@ pub struct ComputedMember {
     pub weight: u32,
 }
 
-/// Consecutive entries of a table of slots or key ranges that have the same owner. It is serialized
-/// as `[owner, length]`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SlotRun {
-    pub owner: NodeId,
-    /// The number of entries.
-    pub length: u32,
-}
-
-impl Serialize for SlotRun {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        (self.owner, self.length).serialize(serializer)
-    }
-}
-
 /// A cluster's current placement map.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PlacementView {
@@ -81,10 +65,6 @@ pub struct PlacementView {
     pub epoch: u32,
     /// Description of the change in progress.
     pub change_description: Option<String>,
-    /// Sorted tokens on the 64-bit ring; empty if the strategy has no ring.
-    pub points: Vec<Point>,
-    /// The table of slots or key ranges, in order; empty if there is none or it is too large.
-    pub slot_runs: Vec<SlotRun>,
     /// Current and joining members.
     pub members: BTreeMap<NodeId, MemberView>,
     pub streams: Vec<StreamView>,

@@ -525,7 +525,6 @@ mod tests {
         for item in [&live, &deleted] {
             ledger.record_acked_write(item, Time(0), Time(0));
         }
-        assert_eq!(ledger.keys_per_arc(/* buckets */ 1), [1]);
         ledger.record_wipe(NodeId(0), Time(0));
         assert_eq!(ledger.lost(), 1);
         assert!(ledger.is_lost(&live.key) && !ledger.is_lost(&deleted.key));

@@ -61,6 +61,16 @@ pub struct Scenario {
 }
 
 impl Scenario {
+    /// Whether any statement starts generated requests.
+    #[must_use]
+    pub fn declares_traffic(&self) -> bool {
+        self.statements.iter().any(|statement| match &statement.command {
+            Command::Traffic(_) => true,
+            Command::Lab(command) => command.keyword == "workload",
+            _ => false,
+        })
+    }
+
     /// Adds a cluster, keeping those that `load` can fill with keys first. This order determines
     /// node IDs, and so the hash of the run's events, which tests pin.
     pub fn add_cluster(&mut self, spec: ClusterSpec) {

@@ -321,20 +321,6 @@ impl Session {
             .map(move |cluster| ClusterView::new(world, nodes, cluster))
     }
 
-    /// Up to `limit` keys with their replicas, sampled evenly in hash order.
-    #[must_use]
-    pub fn sample_keys(&self, cluster: u32, limit: usize) -> Vec<RingKeyView> {
-        snapshot::sample_keys(self.playback_run(), cluster as usize, limit)
-    }
-
-    /// Key counts in `buckets` equal arcs of the hash ring.
-    #[must_use]
-    pub fn keys_per_arc(&self, cluster: u32, buckets: usize) -> Vec<u32> {
-        let metrics = self.playback_run().metrics.clusters().get(cluster as usize);
-        // The ledger tracks all of the cluster's keys.
-        metrics.map_or_default(|metrics| metrics.common.ledger.keys_per_arc(buckets))
-    }
-
     /// The node's name in the scenario, such as `n1`.
     #[must_use]
     pub fn node_name(&self, node: NodeId) -> String {

@@ -10,10 +10,9 @@ use super::run::Run;
 use super::script::Script;
 use super::view_model::{
     CaptionView, ClusterSnapshot, InFlightMessageView, MAX_LISTED_MESSAGES, MemberStatus,
-    NetworkPartitionView, NodeSnapshot, RingKeyView, RingPointView, Role, Snapshot,
+    NetworkPartitionView, NodeSnapshot, Role, Snapshot,
 };
 use crate::lab::{Field, PlacementView, Process};
-use crate::metric::ledger::KeyHolders;
 use crate::scenario::ClusterSpec;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -66,7 +65,6 @@ fn cluster_snapshot(
         _ => 0,
     };
     let ledger = &run.metrics.clusters()[index].common.ledger;
-    let points = placement.map_or(&[][..], |placement| &placement.points);
     let activity = placement.and_then(|placement| {
         let down_members = || describe_down_nodes(run, placement.members.keys().copied());
         placement.change_description.clone().or_else(down_members)
@@ -83,11 +81,6 @@ fn cluster_snapshot(
         lost_keys: ledger.lost(),
         moved_keys: ledger.moved(),
         moved_bytes: ledger.total_transferred().bytes,
-        ring_points: points
-            .iter()
-            .map(|point| RingPointView { position: point.position, node: point.node })
-            .collect(),
-        slot_runs: placement.map_or_else(Vec::new, |placement| placement.slot_runs.clone()),
     }
 }
 
@@ -170,7 +163,6 @@ fn node_snapshots(run: &Run, placements: &[Option<PlacementView>]) -> Vec<NodeSn
                     .machine(id)
                     .is_some_and(|process| process.leader_rank().is_some()),
                 client_trouble: run.client_trouble.of(id, run.now()),
-                badges: run.world.machine(id).map_or_else(Vec::new, |process| process.badges()),
                 state: node_state_fields(run, id),
             }
         })
@@ -275,20 +267,6 @@ fn partitions(run: &Run) -> Vec<NetworkPartitionView> {
             left: nodes(&partition.left),
             right: nodes(&partition.right),
             one_way: partition.one_way,
-        })
-        .collect()
-}
-
-/// Up to `limit` keys of a cluster, sampled evenly in ring order.
-#[must_use]
-pub fn sample_keys(run: &Run, cluster: usize, limit: usize) -> Vec<RingKeyView> {
-    let Some(metrics) = run.metrics.clusters().get(cluster) else { return Vec::new() };
-    let sample = metrics.common.ledger.sample(limit).into_iter();
-    sample
-        .map(|KeyHolders { key, holders }| RingKeyView {
-            key: String::from(key.text()),
-            position: key.position(),
-            holders,
         })
         .collect()
 }

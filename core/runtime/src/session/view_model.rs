@@ -4,7 +4,7 @@
 //! sizes. The [crate root](crate) and the [`session`](crate::session) module define *frontier*,
 //! *lane*, *verdict* and `seq`.
 
-pub use crate::lab::{Field, MemberStatus, SlotRun, StreamView};
+pub use crate::lab::{Field, MemberStatus, StreamView};
 pub use crate::metric::OperationBar;
 pub use crate::metric::buckets::fill_last_bucket;
 pub use crate::metric::histogram::CdfPoint;
@@ -64,20 +64,6 @@ pub struct ClusterSnapshot {
     pub moved_keys: u64,
     /// Bytes streamed between nodes so far.
     pub moved_bytes: u64,
-    /// Ring points sorted by position; empty without a ring. A node owns the arc that ends at its
-    /// point.
-    pub ring_points: Vec<RingPointView>,
-    /// For strategies with a table of slots or ranges: each owner and its number of consecutive
-    /// slots. Empty for other strategies, or if there are too many to draw.
-    pub slot_runs: Vec<SlotRun>,
-}
-
-/// A virtual node on a consistent hash ring.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct RingPointView {
-    /// Position on the 64-bit hash ring.
-    pub position: u64,
-    pub node: NodeId,
 }
 
 /// The state of one node, which may be a server, a client or a controller.
@@ -121,8 +107,6 @@ pub struct NodeSnapshot {
     pub is_leader: bool,
     /// All zero unless the node is a client.
     pub client_trouble: super::ClientTrouble,
-    /// Short status badges, such as `2 hints`.
-    pub badges: Vec<String>,
     /// Internal state, for the inspector.
     pub state: Vec<Field>,
 }
@@ -523,16 +507,6 @@ pub struct NodeLoadSeries {
     pub name: String,
     /// One cell per time bucket.
     pub cells: Vec<LoadCell>,
-}
-
-/// A sampled key, for drawing on the hash ring.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct RingKeyView {
-    pub key: String,
-    /// Position on the 64-bit hash ring.
-    pub position: u64,
-    /// Nodes that currently hold a replica.
-    pub holders: Vec<NodeId>,
 }
 
 /// The first event that differs between two runs.

@@ -55,12 +55,7 @@ fn compute_does_bounded_work_per_call() {
             incremental.verdicts(),
             incremental.metrics(),
         );
-        let (cluster_index, max_keys, arc_count) = (0, 100, 10);
-        let _ = (
-            incremental.sample_keys(cluster_index, max_keys),
-            incremental.keys_per_arc(cluster_index, arc_count),
-            incremental.locate_key("x"),
-        );
+        let _ = incremental.locate_key("x");
         incremental.step_event();
         incremental.step_back();
         incremental.seek(Time(1_500_000));

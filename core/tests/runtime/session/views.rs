@@ -134,16 +134,6 @@ fn read_mode_completions_are_per_lab() {
 }
 
 #[test]
-fn ring_points_match_vnode_count() {
-    for text in ["end 1s\nring 3 nodes, 20 vnodes\n", "end 1s\nquorum 5 nodes\n"] {
-        let snapshot = run_to_end(text).snapshot();
-        let (cluster, nodes) = (&snapshot.clusters[0], &snapshot.nodes);
-        let storage_nodes = nodes.iter().filter(|node| node.role == Role::Storage).count();
-        assert_eq!(cluster.ring_points.len(), storage_nodes * cluster.vnodes as usize, "{text}");
-    }
-}
-
-#[test]
 fn disks_and_nics_have_separate_queues() {
     let verdicts_with = |hardware_settings: &str, expectations: &str| {
         let text = format!(

@@ -125,7 +125,7 @@ pub fn Stage(
                     .collect::<Vec<_>>()
             })
         });
-        StageContext { player, thumbnail, clusters, cluster_bounds }
+        StageContext { player, thumbnail, clusters, cluster_bounds, size }
     };
     let drawn_labs = watch_drawn_labs(player);
     let (width, height) = (move || size.get().width, move || size.get().height);

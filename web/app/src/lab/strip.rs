@@ -12,7 +12,7 @@ use super::timeline::coarse_time;
 use shardlab_layout::point::format_px;
 use shardlab_layout::strip::{self, Bucket, Curve, MAX_PERIOD_MICROS, Measure, ROW_HEIGHT, Sample};
 use shardlab_layout::timeline::TimeScale;
-use shardlab_runtime::scenario::{Command, vary};
+use shardlab_runtime::scenario::vary;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{ActivityBucket, Session, Time};
 use shardlab_ui::widgets::transient_list::positional_list;
@@ -43,20 +43,12 @@ fn plotted_clusters(session: &Session) -> Vec<PlottedCluster> {
     let mut plotted = all.clone();
     plotted.retain(|cluster| has_traffic(session, cluster.index));
     // Appearing only with the first requests, the strip would resize the stage.
-    if plotted.is_empty() && declares_traffic(session) { all } else { plotted }
-}
-
-pub(crate) fn declares_traffic(session: &Session) -> bool {
-    session.scenario().statements.iter().any(|statement| match &statement.command {
-        Command::Traffic(_) => true,
-        Command::Lab(command) => command.keyword == "workload",
-        _ => false,
-    })
+    if plotted.is_empty() && session.scenario().declares_traffic() { all } else { plotted }
 }
 
 fn has_traffic(session: &Session, cluster: usize) -> bool {
     let buckets_since = |from| session.activity(cluster, from, Time::NEVER).buckets;
-    if session.is_endless() || declares_traffic(session) {
+    if session.is_endless() || session.scenario().declares_traffic() {
         // Once a cluster has had a request, it has buckets up to the frontier.
         return !buckets_since(Time(session.frontier_time().0.saturating_sub(1))).is_empty();
     }

@@ -174,7 +174,15 @@ impl Table<'_> {
             notes.extend(node.hints.iter().map(|hint| Tile::new("moved", hint)));
             notes.extend(unlisted_hints(node).map(|text| Tile::new("", text)));
         }
-        Card { id: node.id, hue: None, is_in_charge, notes, timer: None, cells: Vec::new() }
+        Card {
+            id: node.id,
+            hue: None,
+            is_in_charge,
+            state: None,
+            notes,
+            timer: None,
+            cells: Vec::new(),
+        }
     }
 
     fn add_column(self, board: &mut Board, heading: Tile, cell: impl Fn(&NodeDetails) -> Tile) {

@@ -1,7 +1,7 @@
 //! Views of the leaderless replication lab, which simulates a store like Dynamo.
 //!
-//! The stage shows a recent write and the read that followed it, on the machines that served them.
-//! `story` words them, `rows` and `scene` lay them out, and `picture` keeps that current. The
+//! The picture is a board with a row for each machine. A `closeup` shows every value, and the `stage`
+//! follows a recent write and the read that followed it, which `story` puts into words. The
 //! inspector shows what each node stores for one key, and which [`merkle`] trees differ.
 //!
 //! # Terms
@@ -17,9 +17,7 @@
 
 mod closeup;
 pub mod merkle;
-mod picture;
-mod rows;
-mod scene;
+mod stage;
 mod story;
 
 use leptos::prelude::*;
@@ -29,7 +27,7 @@ use shardlab_lab_quorum as quorum;
 use shardlab_lab_quorum::view::view_model::{self, KeyReplicaView};
 use shardlab_layout::wording::readable;
 use shardlab_ui::cluster;
-use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers};
+use shardlab_ui::lab::{LabUi, Panel};
 use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
@@ -40,7 +38,7 @@ pub const STARTER_DECLARATION: &str = "quorum 5 nodes, 3 replicas, read 2, write
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<quorum::Process>,
-    stage,
+    stage: |context| shardlab_ui::replica_board::stage(context, stage::describer),
     closeup: Some(closeup::closeup),
     stage_label: Some("Quorums"),
     has_messages: true,
@@ -63,14 +61,6 @@ pub const UI: LabUi = LabUi {
     supports_key_lookup: true,
     ..LabUi::DEFAULT
 };
-
-fn stage(context: StageContext) -> StageLayers {
-    let pictures = view! {
-        <For each=move || context.clusters.get() key=|cluster| *cluster
-            children=move |cluster| picture::quorum_picture(context, cluster) />
-    };
-    StageLayers { drawing: pictures.into_any(), ..StageLayers::default() }
-}
 
 /// Shows what each replica stores for the selected key. If none is selected, shows the key on which
 /// the replicas diverge most.

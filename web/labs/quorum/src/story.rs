@@ -4,6 +4,7 @@
 //! numbers the versions that occur in it from the oldest, so that a stale read is "wrote v2, read
 //! v1". Times count from the start of the write. The crate root defines the terms.
 
+use shardlab_layout::palette::hue_color;
 use std::collections::BTreeSet;
 
 use shardlab_lab_quorum::view::quorum_sets::{
@@ -23,7 +24,7 @@ pub(crate) struct Story {
     pub(crate) shows_present: bool,
 }
 
-/// An event on the time axis below the picture.
+/// An event in the race between the write and the read.
 pub(crate) struct Moment {
     pub(crate) at: Time,
     pub(crate) note: Note,
@@ -50,6 +51,13 @@ impl Story {
                 format!("v{}", self.versions().range(..*version).count() + 1)
             }
         }
+    }
+
+    /// The written value has the first color, and any other one the second.
+    pub(crate) fn hue(&self, value: &ValueView) -> Option<String> {
+        let written = self.sets.write.as_ref().and_then(|set| set.value.as_ref());
+        (*value != ValueView::Absent)
+            .then(|| hue_color(usize::from(written.is_some_and(|written| written != value))))
     }
 
     fn versions(&self) -> BTreeSet<u64> {

@@ -1,7 +1,7 @@
-//! The close-up of a Raft group: a [board](shardlab_ui::replica_board) whose columns are log
+//! The picture of a Raft group: a [board](shardlab_ui::replica_board) whose columns are log
 //! indexes, followed by the applied state. If the group reads with leases, a time axis with the
 //! lease and the followers' promises takes the place of the log. On request, the columns of an
-//! `election` do.
+//! `election` do. The stage has only the log, and marks the entries that differ from the leader's.
 //!
 //! Color means a term. An entry has the color of the term in which it was created, and a
 //! node that of its current term, so a leader that has missed an election stands out. A lesson in
@@ -11,10 +11,11 @@ mod columns;
 mod election;
 mod leases;
 mod overlap;
+mod window;
 
 use shardlab_layout::palette::hue_color;
+use shardlab_layout::unit;
 use std::collections::BTreeMap;
-use std::ops::RangeInclusive;
 
 use leptos::prelude::*;
 use shardlab_lab_raft::view::closeup::{
@@ -22,7 +23,7 @@ use shardlab_lab_raft::view::closeup::{
 };
 use shardlab_lab_raft::view::view_model::{self, ReplicaView};
 use shardlab_ui::player::session::NodeId;
-use shardlab_ui::player::{Player, Target};
+use shardlab_ui::player::{Player, SelectedItem, Target};
 use shardlab_ui::replica_board::{
     Board, BoardContext, Card, Tile, Timer, lost_messages, replica_board,
 };
@@ -31,44 +32,50 @@ use crate::appearance::{ReplicaState, vote_tally};
 use crate::majority;
 use columns::Column;
 
-/// A short log is padded with empty columns, so that the first entries do not resize the board.
-const MIN_COLUMNS: u64 = 4;
-const MAX_COLUMNS: u64 = 8;
-/// The lists of voters take the room of the other columns.
-const COLUMNS_BESIDE_VOTERS: u64 = 3;
+/// A healthy follower often lacks an entry or two, which is not worth a note.
+const MAX_USUAL_LAG: u64 = 2;
+/// The looks of an entry that the leader will overwrite.
+const DIFFERS: &str = "value outline differs";
+const COMMITTED_BUT_DIFFERS: &str = "value filled differs";
 
 pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
     replica_board(player, cluster, board, ().into_any())
 }
 
 /// Builds the rows with their logs and extra columns. An election or an overlap then amends them.
-fn board(context: BoardContext<'_>) -> Board {
+pub(crate) fn board(context: BoardContext<'_>) -> Board {
     let mut replicas = view_model::replicas(context.session);
     replicas.retain(|replica| replica.cluster as usize == context.cluster);
-    let last_index = replicas.iter().map(|replica| replica.last_index).max().unwrap_or(0);
-    let highlighted = context.highlights.iter().filter_map(|target| match target {
-        Target::Entries { indexes, .. } => Some(*indexes.start()),
-        _ => None,
-    });
-    let has_voters = shows_voters(context, &replicas);
-    let widths = if has_voters {
-        COLUMNS_BESIDE_VOTERS..=COLUMNS_BESIDE_VOTERS
-    } else {
-        MIN_COLUMNS..=MAX_COLUMNS
-    };
-    let indexes = visible_indexes(last_index, highlighted.min(), &widths);
+    let is_closeup = context.on_stage.is_none();
+    let has_voters = is_closeup && shows_voters(context, &replicas);
+    let indexes = window::indexes(context, &replicas, has_voters);
     let shows_election = context.has_part("election") || context.always_shows("election");
-    let group =
-        model::group(context.session, context.cluster, &indexes, topic(context, shows_election));
-    let axis = leases::axis(context, &group);
-    let columns = extra_columns(context, &group, &replicas, has_voters);
+    let listed = Vec::from_iter(indexes.iter().flatten().copied());
+    let mut group =
+        model::group(context.session, context.cluster, &listed, topic(context, shows_election));
+    if context.is_busy() {
+        group.message_labels.values_mut().for_each(String::clear);
+    }
+    let axis = leases::axis(context, &group).filter(|_| is_closeup);
+    let columns =
+        if is_closeup { extra_columns(context, &group, &replicas, has_voters) } else { Vec::new() };
+    let leader = crate::newest_leader(&replicas, context.cluster).filter(|_| !is_closeup);
     let has_log = !context.hides("log");
     let has_terms = !context.hides("terms");
     let has_sessions = columns.contains(&Column::Sessions);
     let members = Vec::from_iter(replicas.iter().filter_map(|replica| {
         let state = ReplicaState::of(context.node(replica.id)?, replica);
         let details = group.replicas.get(&replica.id)?;
-        Some(Row { context, group: &group, replica, state, details, has_terms, has_sessions })
+        Some(Row {
+            context,
+            group: &group,
+            replica,
+            leader,
+            state,
+            details,
+            has_terms,
+            has_sessions,
+        })
     }));
     let rows = members.iter().map(|row| {
         let mut card = row.card(&replicas);
@@ -86,7 +93,12 @@ fn board(context: BoardContext<'_>) -> Board {
         None if !has_log => ("", Vec::new()),
         None => (
             "Log index",
-            indexes.clone().map(|index| index_heading(context, &members, index)).collect(),
+            indexes
+                .iter()
+                .map(|index| {
+                    index.map_or_else(gap, |index| index_heading(context, &members, index))
+                })
+                .collect(),
         ),
     };
     headings.extend(columns.iter().map(|column| column.heading()));
@@ -105,6 +117,7 @@ fn board(context: BoardContext<'_>) -> Board {
         requests: group.requests.clone(),
         message_labels: group.message_labels.clone(),
         clock_drift_ppm: group.clock_drift_ppm.clone(),
+        ..Board::default()
     };
     if shows_election {
         election::draw(&mut board, &members, &replicas);
@@ -205,15 +218,9 @@ fn extra_columns(
     columns.into_iter().flatten().collect()
 }
 
-/// The end of the longest log, or an earlier stretch if that is needed to show a highlighted entry.
-fn visible_indexes(
-    last_index: u64,
-    highlighted: Option<u64>,
-    widths: &RangeInclusive<u64>,
-) -> RangeInclusive<u64> {
-    let tail_start = last_index.saturating_sub(*widths.end()) + 1;
-    let first = highlighted.map_or(tail_start, |index| index.clamp(1, tail_start));
-    first..=first + last_index.clamp(*widths.start(), *widths.end()) - 1
+/// The column that stands for the entries between the focus and the newest ones.
+fn gap() -> Tile {
+    Tile::new("gap", "…")
 }
 
 /// Term 0 precedes the first election and has no color.
@@ -281,14 +288,24 @@ fn legend(context: BoardContext<'_>, rows: &[Card], group: &GroupCloseup) -> Vec
         group.message_labels.values().any(String::is_empty) && !context.hides("traffic");
     let marks = [
         (rows.iter().any(|row| row.timer.is_some()), "legend ring", "election timer"),
-        (has_cell("value filled"), "legend filled", "committed"),
-        (has_cell("value outline"), "legend outline", "not known to be committed"),
+        // Under traffic, these marks come and go too quickly for their legend to follow.
+        (has_cell("value filled") || context.is_busy(), "legend filled", "committed"),
+        (
+            has_cell("value outline") || context.is_busy(),
+            "legend outline",
+            "not known to be committed",
+        ),
+        (
+            has_cell(DIFFERS) || has_cell(COMMITTED_BUT_DIFFERS),
+            "legend differs",
+            "differs from the leader's",
+        ),
         (has_cell("value"), "legend stored", "on a crashed node's disk"),
         (has_mark("mark memory"), "legend memory", "only in memory"),
         (has_mark("mark disk"), "legend disk", "on disk"),
         (has_cell("covered"), "legend covered", "in the snapshot"),
         (has_mark("badge"), "legend badge", "t1 = term 1"),
-        (has_heartbeats, "legend dot", "heartbeat"),
+        (has_heartbeats && !context.is_busy(), "legend dot", "heartbeat"),
     ];
     let shown = marks.into_iter().filter(|(is_shown, ..)| *is_shown);
     shown.map(|(_, look, text)| Tile::new(look, text)).collect()
@@ -300,6 +317,8 @@ struct Row<'a> {
     context: BoardContext<'a>,
     group: &'a GroupCloseup,
     replica: &'a ReplicaView,
+    /// The leader with whose log this one is compared. A lesson leaves that to its reader.
+    leader: Option<&'a ReplicaView>,
     details: &'a ReplicaDetails,
     state: ReplicaState,
     /// False if the lesson hides terms, so that color means a value.
@@ -326,12 +345,14 @@ impl Row<'_> {
             self.role(),
             self.has_terms.then_some(term),
             self.vote(group),
-            self.read().or_else(|| self.confirmation()),
+            if self.context.is_busy() { None } else { self.read().or_else(|| self.confirmation()) },
+            self.progress(),
         ];
         Card {
             id: self.replica.id,
             hue: term_hue(self.replica.term).filter(|_| self.has_terms),
             is_in_charge: self.replica.is_leader(),
+            state: Some(self.state.dom_name()),
             notes: notes.into_iter().flatten().collect(),
             timer: self
                 .timer()
@@ -340,9 +361,25 @@ impl Row<'_> {
         }
     }
 
-    fn log(self, indexes: &RangeInclusive<u64>) -> Vec<Tile> {
-        let cell = |index| self.cell(index, *indexes.start()).highlight(self.is_highlighted(index));
-        indexes.clone().map(cell).collect()
+    fn log(self, indexes: &[Option<u64>]) -> Vec<Tile> {
+        let first = indexes.first().copied().flatten().unwrap_or(1);
+        let cell = |index| self.cell(index, first).highlight(self.is_highlighted(index));
+        indexes.iter().map(|index| index.map_or_else(gap, cell)).collect()
+    }
+
+    /// On the stage, a handover that is under way, or how far the replica is behind the leader.
+    fn progress(self) -> Option<Tile> {
+        let lag = self.leader?.last_index.saturating_sub(self.replica.last_index);
+        match (self.replica.transferee, self.replica.snapshot_bytes_received) {
+            (Some(successor), _) => {
+                Some(Tile::new("moved", format!("yields to {}", self.context.name(successor))))
+            }
+            (_, Some(bytes)) => {
+                Some(Tile::new("moved", format!("snapshot: {}", unit::bytes(bytes as f64))))
+            }
+            _ => (lag > MAX_USUAL_LAG)
+                .then(|| Tile::new("", format!("{} behind", unit::count(lag as f64)))),
+        }
     }
 
     fn role(self) -> Option<Tile> {
@@ -443,12 +480,21 @@ impl Row<'_> {
         let Some(entry) = self.details.entries.get(&index) else {
             return self.missing_entry(index, first_visible);
         };
+        let compared = self.replica.entry(index).zip(self.leader);
+        let differs =
+            compared.is_some_and(|(own, leader)| window::differs_from_leader(own, leader));
+        let is_committed = index <= self.replica.commit_index;
         let (look, status) = match self.state {
+            _ if differs && is_committed => {
+                (COMMITTED_BUT_DIFFERS, "committed, yet differs from the leader's")
+            }
+            _ if differs => (DIFFERS, "differs from the leader's"),
             // A crash erases the commit index, but not the log.
             ReplicaState::Crashed => ("value", "on disk"),
-            _ if index <= self.replica.commit_index => ("value filled", "committed"),
+            _ if is_committed => ("value filled", "committed"),
             _ => ("value outline", "not known to be committed"),
         };
+        let mut names_term = false;
         let (look, caption) = match entry.request.filter(|_| self.has_sessions) {
             Some(request) => {
                 let name =
@@ -461,7 +507,10 @@ impl Row<'_> {
             }
             None if entry.is_duplicate => ("value skipped", "duplicate".to_owned()),
             None if index <= self.details.snapshot_end => ("covered", "in snapshot".to_owned()),
-            None if self.has_terms => (look, format!("term {}", entry.term)),
+            None if self.has_terms => {
+                names_term = true;
+                (look, format!("term {}", entry.term))
+            }
             None => (look, String::new()),
         };
         let hue = if self.has_terms {
@@ -475,10 +524,12 @@ impl Row<'_> {
         };
         let description = Some(format!("Entry {index}: {}, {caption}, {status}", entry.label));
         // The style sheet shows this short form in a cell that is too small for the caption.
-        let badge =
-            caption.starts_with("term").then(|| Tile::new("badge", format!("t{}", entry.term)));
+        let badge = names_term.then(|| Tile::new("badge", format!("t{}", entry.term)));
         let parts = Vec::from_iter(badge.into_iter().chain(self.mark(index, entry)));
-        Tile { hue, description, caption, parts, ..Tile::new(look, &entry.label) }
+        let node = self.replica.name.clone();
+        let selects = self.context.on_stage.map(|_| SelectedItem::LogEntry { node, index });
+        let text = if self.context.is_busy() { entry.kind } else { &entry.label };
+        Tile { hue, description, caption, parts, selects, ..Tile::new(look, text) }
     }
 
     /// A remark within an entry, for the lessons that ask for it. There is room for only one.
@@ -513,20 +564,5 @@ impl Row<'_> {
         } else {
             Tile::new("empty", "")
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use wasm_bindgen_test::wasm_bindgen_test;
-
-    #[wasm_bindgen_test]
-    fn columns_follow_the_tail_unless_an_earlier_entry_is_highlighted() {
-        let widths = MIN_COLUMNS..=MAX_COLUMNS;
-        assert_eq!(visible_indexes(0, None, &widths), 1..=4);
-        assert_eq!(visible_indexes(7, Some(0), &widths), 1..=7);
-        assert_eq!(visible_indexes(30, Some(u64::MAX), &widths), 23..=30);
-        assert_eq!(visible_indexes(30, Some(14), &widths), 14..=21);
     }
 }

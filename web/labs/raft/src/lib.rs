@@ -1,28 +1,21 @@
 //! Views of the Raft lab: replicas, messages in flight and logs.
 //!
-//! Each cluster is one Raft group, and its picture has a row for each replica: a machine card,
-//! followed by the replica's log. `scene` lays the picture out and `picture` renders it. A banner
-//! above the rows says whether the group can commit (`majority`), and the timeline gets a lane for
-//! the leaders' [`terms`].
+//! Each cluster is one Raft group, and its picture is a board with a row for each replica: a machine,
+//! followed by the replica's log. `closeup` builds the board, and on the `stage` a banner above it
+//! says whether the group can commit (`majority`). The timeline gets a lane for the leaders' [`terms`].
 //!
 //! The *stage* is the area of the page in which clusters are drawn, and a `frame` is the rectangle
 //! of it that one cluster occupies. A *thumbnail* is a small, non-interactive preview of the stage.
 //! The `Player` gives reactive access to the simulation at the playback position.
 
 mod appearance;
-mod banner;
-mod cell;
 mod closeup;
-mod columns;
 pub mod entry;
 mod inspector;
-mod links;
-mod log_row;
 mod majority;
-mod picture;
 pub mod read_guarantees;
 pub mod request_form;
-mod scene;
+mod stage;
 pub mod terms;
 
 use leptos::prelude::*;
@@ -30,7 +23,7 @@ use shardlab_layout::palette::hue_class;
 
 use shardlab_lab_raft as raft;
 use shardlab_lab_raft::view::view_model::{self, ReplicaView};
-use shardlab_ui::lab::{LabUi, Panel, PlottedMetric, StageContext, StageLayers, TimelineLane};
+use shardlab_ui::lab::{LabUi, Panel, PlottedMetric, TimelineLane};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
@@ -40,7 +33,7 @@ pub const STARTER_DECLARATION: &str = "raft 5 nodes";
 /// This lab's entry in the application's registry of views.
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<raft::Process>,
-    stage,
+    stage: |context| shardlab_ui::replica_board::stage(context, stage::describer),
     closeup: Some(closeup::closeup),
     time_series_metrics: &[
         PlottedMetric { keyword: "committed", title: "Committed entries" },
@@ -99,14 +92,6 @@ pub const UI: LabUi = LabUi {
 /// The replicas of all clusters. The memo is created once and shared by all callers.
 fn replicas(player: Player) -> Memo<Vec<ReplicaView>> {
     player.shared_memo(|player| player.watch(view_model::replicas))
-}
-
-fn stage(context: StageContext) -> StageLayers {
-    let drawing = view! {
-        <For each=move || context.clusters.get() key=|cluster| *cluster
-            children=move |cluster| picture::group_picture(context, cluster) />
-    };
-    StageLayers { drawing: drawing.into_any(), ..StageLayers::default() }
 }
 
 /// The CSS class that gives a term its color, in the logs and on the timeline.

@@ -10,7 +10,7 @@ use shardlab_layout::unit;
 use shardlab_runtime::lab::Registry;
 use shardlab_ui::player::session::Session;
 
-use crate::model::RingModel;
+use shardlab_layout::key_map::overview::{Areas, Focus};
 use wasm_bindgen_test::wasm_bindgen_test;
 
 static LABS: Registry = Registry::new(&[&shardlab_lab_ring::LAB]);
@@ -33,6 +33,7 @@ fn closeup_marks(session: &Session) -> Vec<Mark> {
         highlights: &[],
         inputs: &[],
         total_moved: 0,
+        focus: None,
     };
     lay_out(subject, Size { width: 1_200.0, height: 500.0 }).marks
 }
@@ -45,13 +46,13 @@ load 205 keys "ada:{n}"
 load 35 keys "kim:{n}"
 load 60 keys "sam:{n}""#,
     );
-    let model = RingModel::read(&session, &session.snapshot(), 0).unwrap();
-    let card = Rect { x: 0.0, y: 0.0, width: 120.0, height: 200.0 };
+    let overview = crate::overview::read(&session, &session.snapshot(), 0).unwrap();
+    let areas = Areas::new(Rect { x: 0.0, y: 0.0, width: 1_000.0, height: 500.0 }, &overview);
+    let scene = overview.scene(&[], &[], Focus::default(), &areas);
     let share = unit::percent(205.0 / 300.0);
     let is_share =
         |shape: &Shape| matches!(shape, Shape::Text { content, .. } if *content == share);
-    assert!(crate::scene::figures(&model, &model.machines[0], card).iter().any(is_share));
-    assert!(model.explanation.contains("“i”, “s”"), "{}", model.explanation);
+    assert!(scene.nodes[0].shapes.iter().any(is_share));
     let marks = closeup_marks(&session);
     assert!(marks.iter().any(|mark| mark.text.starts_with("205") && mark.text.ends_with("68%")));
 }

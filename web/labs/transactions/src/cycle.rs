@@ -19,8 +19,9 @@ use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::transient_list;
 
 use super::chart::Diagram;
-use super::graph::{Edge, GraphNode, graph};
+use super::graph::{self, Arrow, Vertex};
 use super::labels;
+use shardlab_lab_transactions::check::history::TransactionStatus;
 
 /// Explains each dependency by its two *witnesses*: the steps at its ends, each with the value that
 /// it read or wrote. An anti-dependency also lists its *premises*: the write-read and write-write
@@ -138,44 +139,64 @@ fn deadlocks(db: &DatabaseView) -> impl Iterator<Item = &SessionStepView> {
     db.steps.iter().filter(|step| !step.conflict.cycle.is_empty())
 }
 
-fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> impl IntoView + use<> {
-    let (mut nodes, mut edges) = (Vec::new(), Vec::new());
+fn deadlock_graph(db: &DatabaseView, step: &SessionStepView) -> AnyView {
+    let (mut vertices, mut arrows) = (Vec::new(), Vec::new());
     // Each session in the cycle waits for the next one's lock on `row`.
     for (from, LockWait { session: name, row }) in step.conflict.cycle.iter().enumerate() {
         let session = db.sessions.iter().position(|session| session == name).unwrap_or(0);
-        nodes.push(GraphNode { name, session });
-        let to = (from + 1) % step.conflict.cycle.len();
-        edges.push(Edge { from, to, label: format!("waits: {row}"), highlighted: true });
+        let status = Some(TransactionStatus::Open);
+        vertices.push(Vertex { name: name.to_string(), session, status, ..Vertex::default() });
+        let ends = [from, (from + 1) % step.conflict.cycle.len()];
+        arrows.push(Arrow {
+            ends,
+            label: format!("waits: {row}"),
+            is_in_cycle: true,
+            ..Arrow::default()
+        });
     }
-    graph("Deadlock", &nodes, &edges)
+    graph::draw(&vertices, &arrows)
 }
 
-/// Draws the transactions and their dependencies, and highlights the edges of anomalies.
-fn dependency_graph(db: &DatabaseView, dependency_edges: &[Dependency]) -> impl IntoView + use<> {
-    let (mut nodes, mut edges) = (Vec::new(), Vec::new());
-    for Dependency { edge: dependency, in_anomaly: highlighted } in dependency_edges {
-        // Transactions become nodes in the order in which the edges mention them.
-        let [from, to] = [dependency.from, dependency.to].map(|id| {
-            let transaction = &db.transactions[id as usize];
-            let node = GraphNode { name: &transaction.name, session: transaction.session };
-            nodes.iter().position(|known| *known == node).unwrap_or_else(|| {
-                nodes.push(node);
-                nodes.len() - 1
+/// Draws the transactions and their dependencies, and highlights the edges of anomalies. The
+/// dependencies from one transaction to another share an arrow.
+fn dependency_graph(db: &DatabaseView, dependency_edges: &[Dependency]) -> AnyView {
+    let (mut vertices, mut arrows) = (Vec::new(), Vec::<Arrow>::new());
+    for Dependency { edge, in_anomaly } in dependency_edges {
+        // Transactions become vertices in the order in which the edges mention them.
+        let ends = [edge.from, edge.to].map(|id| {
+            let txn = &db.transactions[id as usize];
+            let vertex = Vertex {
+                name: txn.name.clone(),
+                session: txn.session,
+                status: Some(txn.status),
+                ..Vertex::default()
+            };
+            vertices.iter().position(|known| *known == vertex).unwrap_or_else(|| {
+                vertices.push(vertex);
+                vertices.len() - 1
             })
         });
-        let kind = match dependency.kind {
+        let kind = match edge.kind {
             DependencyKind::WriteWrite => "ww",
             DependencyKind::WriteRead => "wr",
             DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => "rw",
             // Session or real-time order.
             DependencyKind::Order => "order",
         };
-        edges.push(Edge {
-            from,
-            to,
-            label: format!("{kind} {}", dependency.key),
-            highlighted: *highlighted,
-        });
+        let (label, is_seen_write) =
+            (format!("{kind} {}", edge.key), edge.kind == DependencyKind::WriteRead);
+        if let Some(arrow) = arrows.iter_mut().find(|arrow| arrow.ends == ends) {
+            arrow.label += &format!(", {label}");
+            arrow.is_in_cycle |= in_anomaly;
+        } else {
+            arrows.push(Arrow {
+                ends,
+                label,
+                is_seen_write,
+                is_void: false,
+                is_in_cycle: *in_anomaly,
+            });
+        }
     }
-    graph("Dependencies", &nodes, &edges)
+    graph::draw(&vertices, &arrows)
 }

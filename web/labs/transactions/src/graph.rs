@@ -1,106 +1,132 @@
-//! Draws a small directed graph of transactions or sessions, with a label on each edge.
+//! Draws a small directed graph of transactions, in which an arrow means "must come before" or
+//! "waits for".
 //!
-//! The graphs have few nodes and are mostly cycles, so one row of nodes is layout enough:
-//!
-//! ```text
-//! ( t1 )── rw x ──▶( t2 )
-//!    ▲               │
-//!    └──── rw y ─────┘
-//! ```
-//!
-//! Lengths are in pixels.
+//! The graphs have few vertices and are mostly cycles, so the vertices stand in a circle, where a
+//! cycle looks like a ring. Lengths are in the units of the drawing's `viewBox`.
+
+use std::f64::consts::TAU;
 
 use leptos::prelude::*;
+use shardlab_lab_transactions::check::history::TransactionStatus;
 use shardlab_layout::palette::hue_color;
+use shardlab_layout::point::{Point, Size};
 use shardlab_layout::unit;
 
-const NODE_WIDTH: usize = 64;
-/// The distance between the centers of adjacent nodes.
-const NODE_PITCH: usize = 140;
-const MAX_NAME_CHARS: f64 = 8.0;
-const MAX_LABEL_CHARS: f64 = 11.0;
-/// The vertical distance between the edges that detour below the nodes.
-const DETOUR_SPACING: usize = 20;
+/// The distance from the center of a vertex to the end of an arrow.
+const CLEARANCE: f64 = 32.0;
+/// The distance between neighbors on a circle, which leaves room for an arrow's label.
+const VERTEX_PITCH: f64 = 160.0;
+const MAX_NAME_CHARS: f64 = 7.0;
+const MAX_LABEL_CHARS: f64 = 16.0;
 
-// Vertical positions in a graph.
-const NODE_TOP: usize = 9;
-const NODE_HEIGHT: usize = 22;
-const NODE_MIDDLE: usize = NODE_TOP + NODE_HEIGHT / 2;
-const NODE_BOTTOM: usize = NODE_TOP + NODE_HEIGHT;
-/// Relative SVG paths that draw an arrowhead at the end of a line.
-const ARROWHEAD_RIGHT: &str = "m-6-4l6 4l-6 4";
-const ARROWHEAD_UP: &str = "m-4 6l4-6l4 6";
-/// A detour starts this far right of a node's center and ends this far left of one, so that the
-/// edges that leave and enter a node do not overlap.
-const DETOUR_OFFSET: usize = 8;
-
-/// A transaction or a session.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) struct GraphNode<'a> {
-    pub(super) name: &'a str,
+/// A transaction, which is filled once it has committed.
+#[derive(Clone, Default, PartialEq)]
+pub(crate) struct Vertex {
+    pub name: String,
     /// The index of the session, which selects the color.
-    pub(super) session: usize,
+    pub session: usize,
+    /// `None` if the session has not begun a transaction.
+    pub status: Option<TransactionStatus>,
+    pub is_stressed: bool,
+    /// The transaction has a read-write dependency both coming in and going out.
+    pub is_pivot: bool,
 }
 
-/// `from` and `to` index the graph's nodes.
-pub(super) struct Edge {
-    pub(super) from: usize,
-    pub(super) to: usize,
-    pub(super) label: String,
-    pub(super) highlighted: bool,
+#[derive(Default)]
+pub(crate) struct Arrow {
+    /// Indexes of the source and the target among the vertices.
+    pub ends: [usize; 2],
+    pub label: String,
+    /// The target has read a write of the source.
+    pub is_seen_write: bool,
+    /// A rollback has cancelled the dependency.
+    pub is_void: bool,
+    pub is_in_cycle: bool,
 }
 
-/// Draws nodes in a row. An edge to the next node is straight; every other edge detours below the
-/// row, at a depth of its own.
-pub(super) fn graph(
-    title: &'static str,
-    nodes: &[GraphNode<'_>],
-    edges: &[Edge],
-) -> impl IntoView + use<> {
-    let center_x = |index: usize| index * NODE_PITCH + NODE_WIDTH / 2 + 1;
-    let boxes = nodes.iter().enumerate().map(|(index, GraphNode { name, session })| {
-        view! {
-            <rect class="span" style=("--hue", hue_color(*session))
-                x=center_x(index) - NODE_WIDTH / 2 y=NODE_TOP width=NODE_WIDTH height=NODE_HEIGHT
-                rx="11"
-            ></rect>
-            <text class="symbol" x=center_x(index) y="24">
-                {unit::truncate((*name).to_owned(), MAX_NAME_CHARS)}
-            </text>
-        }
-    });
-    // The depth of the lowest detour so far.
-    let mut detour_y = NODE_BOTTOM + 3;
-    let mut description = title.to_owned();
-    let mut arrows = Vec::new();
-    for edge in edges {
-        let (from, to) = (center_x(edge.from), center_x(edge.to));
-        let (path, label_y) = if edge.to == edge.from + 1 {
-            let (start_x, tip_x) = (from + NODE_WIDTH / 2, to - NODE_WIDTH / 2);
-            (format!("M{start_x} {NODE_MIDDLE}H{tip_x}{ARROWHEAD_RIGHT}"), NODE_MIDDLE - 6)
-        } else {
-            // Down from the source, across, and up to the target.
-            detour_y += DETOUR_SPACING;
-            let start_x = from + DETOUR_OFFSET;
-            let (tip_x, tip_y) = (to - DETOUR_OFFSET, NODE_BOTTOM + 1);
-            let path = format!("M{start_x} {NODE_BOTTOM}V{detour_y}H{tip_x}V{tip_y}{ARROWHEAD_UP}");
-            (path, detour_y - 5)
-        };
-        let (from_name, to_name) = (nodes[edge.from].name, nodes[edge.to].name);
-        description += &format!("; {from_name} to {to_name}, {}", edge.label);
-        let class = if edge.highlighted { "dependency highlighted" } else { "dependency" };
-        let x = from.min(to) + NODE_PITCH / 2;
-        let label = unit::truncate(edge.label.clone(), MAX_LABEL_CHARS);
-        arrows.push(view! {
-            <path class=class d=path></path>
-            <text text-anchor="middle" x=x y=label_y>{label}</text>
-        });
-    }
-    let width = nodes.len().saturating_sub(1) * NODE_PITCH + NODE_WIDTH + 2;
+pub(crate) fn draw(vertices: &[Vertex], arrows: &[Arrow]) -> AnyView {
+    let (centers, Size { width, height }) = lay_out(vertices.len());
+    let describe = |arrow: &Arrow| {
+        let [from, to] = arrow.ends.map(|index| &vertices[index].name);
+        format!("{from} to {to}, {}", arrow.label)
+    };
+    let description = Vec::from_iter(arrows.iter().map(describe)).join("; ");
+    let label = if description.is_empty() { "No dependencies".to_owned() } else { description };
+    let arrows = Vec::from_iter(arrows.iter().map(|edge| arrow(edge, &centers)));
+    let vertices =
+        Vec::from_iter(vertices.iter().zip(&centers).map(|(txn, center)| vertex(txn, *center)));
     view! {
-        <svg width=width height=detour_y + 4 role="img" aria-label=description data-role="cycle">
-            {arrows}
-            {boxes.collect_view()}
+        <svg class="txn-graph" viewBox=format!("0 0 {width} {height}") role="img" aria-label=label data-role="cycle">
+            {arrows}{vertices}
         </svg>
     }
+    .into_any()
+}
+
+/// The centers of the vertices, and the size of the drawing. A pair and a triangle are flattened.
+fn lay_out(count: usize) -> (Vec<Point>, Size) {
+    let flat = |corners: &[[f64; 2]]| {
+        (
+            corners.iter().map(|&[x, y]| Point::new(x, y)).collect(),
+            Size { width: 360.0, height: 180.0 },
+        )
+    };
+    match count {
+        ..=2 => flat(&[[80.0, 85.0], [280.0, 85.0]]),
+        3 => flat(&[[60.0, 135.0], [180.0, 42.0], [300.0, 135.0]]),
+        _ => {
+            let radius = (VERTEX_PITCH / 2.0 / (TAU / 2.0 / count as f64).sin()).round();
+            let side = 2.0 * (radius + CLEARANCE + 8.0);
+            let center = |index: usize| {
+                Point::new(side / 2.0, side / 2.0).polar(TAU * index as f64 / count as f64, radius)
+            };
+            ((0..count).map(center).collect(), Size { width: side, height: side })
+        }
+    }
+}
+
+/// The arrow is drawn along the x axis and then turned into place. It bends to its left, so that
+/// opposite arrows stay apart.
+fn arrow(arrow: &Arrow, centers: &[Point]) -> AnyView {
+    let [from, to] = arrow.ends.map(|index| centers[index]);
+    let (middle, reach) = (from.lerp(to, 0.5), from.distance(to) / 2.0 - CLEARANCE);
+    let degrees = (to.y - from.y).atan2(to.x - from.x).to_degrees();
+    let placement = format!("translate({:.1} {:.1}) rotate({degrees:.1})", middle.x, middle.y);
+    let upright = if to.x < from.x { "translate(0 -29) rotate(180)" } else { "translate(0 -29)" };
+    let Arrow { is_seen_write, is_void, is_in_cycle, .. } = *arrow;
+    view! {
+        <g class="txn-edge" class:seen=is_seen_write class:void=is_void class:cyclic=is_in_cycle transform=placement>
+            <path d=format!("M{:.1} -8Q0 -23 {:.1} -10", -reach, reach - 9.0)></path>
+            <polygon points="0,0 -13,-7 -13,7" transform=format!("translate({reach:.1} -8) rotate(14)")></polygon>
+            <text transform=upright>{unit::truncate(arrow.label.clone(), MAX_LABEL_CHARS)}</text>
+        </g>
+    }
+    .into_any()
+}
+
+fn vertex(vertex: &Vertex, Point { x, y }: Point) -> AnyView {
+    let class = match vertex.status {
+        None => "txn-vertex absent",
+        Some(TransactionStatus::Open) => "txn-vertex",
+        Some(TransactionStatus::Committed) => "txn-vertex committed",
+        Some(TransactionStatus::Aborted) => "txn-vertex aborted",
+    };
+    let badge = vertex.is_pivot.then(|| {
+        view! {
+            <g class="txn-pivot">
+                <rect x="-24" y="19" width="48" height="20" rx="10"></rect>
+                <text y="28">"pivot"</text>
+            </g>
+        }
+    });
+    let is_stressed = vertex.is_stressed;
+    view! {
+        <g class=class style=("--hue", hue_color(vertex.session)) transform=format!("translate({x:.1} {y:.1})")>
+            <circle class="txn-halo" class:stressed=is_stressed r="33"></circle>
+            <circle r="27"></circle>
+            <text>{unit::truncate(vertex.name.clone(), MAX_NAME_CHARS)}</text>
+            {badge}
+        </g>
+    }
+    .into_any()
 }

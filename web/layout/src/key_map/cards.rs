@@ -222,30 +222,35 @@ pub(super) fn count_hidden(scene: &mut Scene, map: &KeyMap, drawn: usize) {
     }
 }
 
-/// The note beside a node's name. Modulo hashing numbers the members in the order of their IDs, so
-/// a member's remainder is the number of members before it.
-pub(super) fn status(subject: Subject<'_>, index: usize) -> Note {
-    let nodes = &subject.map.nodes;
-    if let Some(status) = subject.statuses.get(&nodes[index].full_name) {
-        return status.clone();
-    }
-    if let Some(limit) = subject.key_limit(index).filter(|limit| nodes[index].copies > *limit) {
-        return Note::new(
-            Tone::Fault,
-            format!("{} too many", unit::with_commas(nodes[index].copies - limit)),
-        );
-    }
-    if subject.is_in_marked_rack(index) {
-        return Note::new(Tone::Waiting, "in rack".to_owned());
-    }
-    let text = if !nodes[index].is_member {
-        "not in use".to_owned()
+/// The note beside a node's name.
+pub(super) struct Status {
+    pub tone: Tone,
+    pub text: String,
+    /// Replaces the text on a narrow card.
+    brief: String,
+}
+
+/// Modulo hashing numbers the members in the order of their IDs, so a member's remainder is the
+/// number of members before it.
+pub(super) fn status(subject: Subject<'_>, index: usize) -> Status {
+    let (nodes, node) = (&subject.map.nodes, &subject.map.nodes[index]);
+    let status =
+        |tone, text: &str, brief: &str| Status { tone, text: text.into(), brief: brief.into() };
+    if let Some(Note { tone, text }) = subject.statuses.get(&node.full_name) {
+        status(*tone, text, text)
+    } else if let Some(limit) = subject.key_limit(index).filter(|limit| node.copies > *limit) {
+        let excess = unit::with_commas(node.copies - limit);
+        status(Tone::Fault, &format!("{excess} too many"), &format!("{excess} over"))
+    } else if subject.is_in_marked_rack(index) {
+        status(Tone::Waiting, "in rack", "rack")
+    } else if !node.is_member {
+        status(Tone::Neutral, "not in use", "idle")
     } else if subject.map.scheme == Scheme::Modulo && subject.number_after("steps ").is_none() {
-        format!("remainder {}", nodes[..index].iter().filter(|node| node.is_member).count())
+        let remainder = nodes[..index].iter().filter(|node| node.is_member).count();
+        status(Tone::Neutral, &format!("remainder {remainder}"), &format!("rem. {remainder}"))
     } else {
-        String::new()
-    };
-    Note::new(Tone::Neutral, text)
+        status(Tone::Neutral, "", "")
+    }
 }
 
 /// Draws a card's background, pictogram, name and status. `inner` is `frame` without its margins.
@@ -258,13 +263,6 @@ fn draw_card(scene: &mut Scene, subject: Subject<'_>, index: usize, frame: Rect,
         _ if !node.is_member => "node pending",
         _ => "node",
     };
-    let abbreviation = status
-        .text
-        .replace("remainder", "rem.")
-        .replace("crashed", "down")
-        .replace("too many", "over")
-        .replace("in rack", "rack")
-        .replace("not in use", "idle");
     let card = Mark {
         hue: Some(index),
         description: format!(
@@ -284,7 +282,7 @@ fn draw_card(scene: &mut Scene, subject: Subject<'_>, index: usize, frame: Rect,
         hue: Some(index),
         note: match line.width {
             ..58.0 => String::new(),
-            ..128.0 => abbreviation,
+            ..128.0 => status.brief,
             _ => status.text,
         },
         ..Mark::new(format!("node {index:02} (heading)"), "heading", line, &node.name)
@@ -427,7 +425,7 @@ pub(super) fn chip(subject: Subject<'_>, index: usize, key: &PlacedKey) -> Optio
     } else if key.owners.contains(&node) {
         ("chip replica", "copies", "copy".to_owned())
     } else {
-        ("chip replica", "copies", "old copy".to_owned())
+        ("chip replica", "copies", "old".to_owned())
     };
     let text = match copy.and_then(|copy| copy.value.as_ref()) {
         Some(value) => format!("{}={value}", key.name),

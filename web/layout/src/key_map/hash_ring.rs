@@ -19,13 +19,20 @@ use super::{
 };
 use crate::figure::centered;
 use crate::picture::model::Tone;
-use crate::point::{Point, Rect, Size, ring_angle};
-use crate::ring::{self, Token, spread_angles};
+use crate::point::{Circle, Point, Rect, Size, ring_angle};
+use crate::ring::{self, RingSlice, Token, spread_angles};
 
 /// Half the thickness of the colored band.
 const HALF_BAND: f64 = 9.0;
 /// The share of the radius that the sectors leave free for the caption.
 const HUB_SHARE: f64 = 0.42;
+/// An overview has its summary there, which needs more room.
+const OVERVIEW_HUB_SHARE: f64 = 0.74;
+/// In a smaller area, an overview's ring has only its arcs and tokens.
+const MIN_SIDE_FOR_KEYS: f64 = 220.0;
+/// A smaller ring of an overview has no room for labels beside its summary.
+const MIN_LABELLED_RADIUS: f64 = 150.0;
+const MAX_NAMED_ARCS: usize = 24;
 /// More tokens than this are not labelled with their positions.
 const MAX_LABELLED_TOKENS: usize = 8;
 const MAX_KEY_DOTS: usize = 300;
@@ -44,6 +51,37 @@ struct Ring<'a> {
     tokens: &'a [RingToken],
     center: Point,
     radius: f64,
+    /// The part of the scene that is visible, which a zoomed ring exceeds.
+    area: Rect,
+}
+
+/// Draws the ring of an overview, whose keys are dots, and returns its circle after zooming.
+pub(super) fn draw_overview(
+    scene: &mut Scene,
+    subject: Subject<'_>,
+    tokens: &[RingToken],
+    area: Rect,
+) -> Circle {
+    let (focus, side) = (subject.focus.unwrap_or_default(), area.width.min(area.height));
+    let has_keys = side >= MIN_SIDE_FOR_KEYS;
+    let margin = if has_keys { 30.0 } else { 14.0 };
+    let circle = focus.zoom.apply(area.center(), (side / 2.0 - margin).max(HALF_BAND));
+    let ring = Ring { subject, tokens, center: circle.center, radius: circle.radius, area };
+    ring.draw_arcs(scene, /* has_sectors */ has_keys && focus.zoom.is_whole());
+    if has_keys {
+        ring.draw_copies_and_losses(scene);
+        ring.draw_key_dots(scene);
+    }
+    if !ring.draw_tokens(scene) && ring.has_labels() {
+        ring.name_longest_arcs(scene);
+    }
+    if let Some(key) = focus.key {
+        scene.stroke("followed", "writes", None, dot(ring.at(ring_angle(key.position), 0.0)));
+        if has_keys {
+            ring.draw_walk(scene, key);
+        }
+    }
+    circle
 }
 
 /// Draws the largest ring that leaves room in `area` for the keys around it.
@@ -59,7 +97,7 @@ pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, tokens: &[RingToken]
     } else {
         area.height.min(area.width) / 2.0 - 32.0
     };
-    let ring = Ring { subject, tokens, center: area.center(), radius: radius.max(60.0) };
+    let ring = Ring { subject, tokens, center: area.center(), radius: radius.max(60.0), area };
     if subject.shows_only_hashes() {
         ring.draw_circle(scene);
         ring.draw_scale(scene);
@@ -68,7 +106,7 @@ pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, tokens: &[RingToken]
         ring.draw_zero(scene);
         ring.draw_tokens(scene);
     } else {
-        ring.draw_arcs(scene);
+        ring.draw_arcs(scene, /* has_sectors */ true);
         ring.draw_copies_and_losses(scene);
         ring.draw_zero(scene);
         ring.draw_tokens(scene);
@@ -117,6 +155,51 @@ impl Ring<'_> {
         self.center.polar(angle, self.radius + offset)
     }
 
+    fn has_labels(self) -> bool {
+        self.subject.focus.is_none() || self.radius >= MIN_LABELLED_RADIUS
+    }
+
+    /// The radius of the free middle. A zoomed ring has nothing but its band.
+    fn hub(self) -> f64 {
+        match self.subject.focus {
+            None => self.radius * HUB_SHARE,
+            Some(focus) if focus.zoom.is_whole() => self.radius * OVERVIEW_HUB_SHARE,
+            Some(_) => self.radius - HALF_BAND,
+        }
+    }
+
+    fn is_visible(self, position: u64) -> bool {
+        let Point { x, y } = self.at(ring_angle(position), 0.0);
+        let Rect { x: left, y: top, width, height } = self.area;
+        self.subject.focus.is_none()
+            || ((left..left + width).contains(&x) && (top..top + height).contains(&y))
+    }
+
+    fn slices(self) -> Vec<RingSlice> {
+        let tokens = self.tokens.iter().filter_map(|token| {
+            Some(Token {
+                position: token.position,
+                owner: self.subject.map.node_index(token.owner)?,
+            })
+        });
+        ring::token_slices(&Vec::from_iter(tokens))
+    }
+
+    /// Names each node beside its longest arc, so that color is not the only link to its machine.
+    fn name_longest_arcs(self, scene: &mut Scene) {
+        const NAME_WIDTH: f64 = 26.0;
+        let (slices, nodes) = (self.slices(), &self.subject.map.nodes);
+        let length = |slice: &&RingSlice| (slice.end - slice.start) * self.radius;
+        for (index, node) in nodes.iter().enumerate().take(MAX_NAMED_ARCS) {
+            let owned = slices.iter().filter(|slice| slice.owner == index);
+            let longest = owned.max_by(|left, right| length(left).total_cmp(&length(right)));
+            if let Some(slice) = longest.filter(|slice| length(slice) >= NAME_WIDTH) {
+                let Point { x, y } = self.at(slice.start.midpoint(slice.end), -34.0);
+                scene.label(format!("arc {index}"), centered(x, y, NAME_WIDTH, 18.0), &node.name);
+            }
+        }
+    }
+
     /// The tokens of the members, followed by those of the nodes that are joining.
     fn all_tokens(self) -> Vec<RingToken> {
         [self.tokens, &self.subject.map.pending_tokens].concat()
@@ -158,21 +241,17 @@ impl Ring<'_> {
 
     /// Colors each arc by its owner. A pale sector inside each arc shows the owner's share as an
     /// area, and is stronger if the owner is highlighted. The arcs of a failed node fade.
-    fn draw_arcs(self, scene: &mut Scene) {
-        let map = self.subject.map;
-        let tokens = Vec::from_iter(self.tokens.iter().filter_map(|token| {
-            Some(Token { position: token.position, owner: map.node_index(token.owner)? })
-        }));
-        let slices = ring::token_slices(&tokens);
+    fn draw_arcs(self, scene: &mut Scene, has_sectors: bool) {
+        let (map, slices) = (self.subject.map, self.slices());
         let (inner, outer) = (self.radius - HALF_BAND, self.radius + HALF_BAND);
         for (hue, data) in
             ring::bands_by_hue(&slices, self.center, inner, outer).into_iter().enumerate()
         {
             scene.stroke(&hue.to_string(), "area", Some(hue), data);
         }
-        let hub = self.radius * HUB_SHARE;
-        let sectors = ring::bands_by_hue(&slices, self.center, hub, inner);
-        for (hue, data) in sectors.into_iter().enumerate() {
+        let hub = self.hub().min(inner);
+        let sectors = has_sectors.then(|| ring::bands_by_hue(&slices, self.center, hub, inner));
+        for (hue, data) in sectors.into_iter().flatten().enumerate() {
             scene.stroke(&hue.to_string(), "area sector", Some(hue), data);
         }
         for (index, node) in map.nodes.iter().enumerate() {
@@ -207,7 +286,7 @@ impl Ring<'_> {
                 ring::push_sector(path, self.center, inner, band_edge, arc.start, arc.end);
             }
             if arc.is_lost {
-                let (hub, outer) = (self.radius * HUB_SHARE, self.radius + HALF_BAND);
+                let (hub, outer) = (self.hub(), self.radius + HALF_BAND);
                 ring::push_sector(&mut lost, self.center, hub, outer, arc.start, arc.end);
             }
         }
@@ -234,15 +313,16 @@ impl Ring<'_> {
         }
     }
 
-    /// Draws a disc for each token, unless the discs would hide the ring.
-    fn draw_tokens(self, scene: &mut Scene) {
+    /// Draws a disc for each token. Returns false, and draws none, if they would hide the ring.
+    fn draw_tokens(self, scene: &mut Scene) -> bool {
         let map = self.subject.map;
-        let tokens = self.all_tokens();
-        let is_labelled = tokens.len() <= MAX_LABELLED_TOKENS;
+        let mut tokens = self.all_tokens();
+        let is_labelled = tokens.len() <= MAX_LABELLED_TOKENS && self.has_labels();
         let diameter = if is_labelled && self.radius > 120.0 { 44.0 } else { 28.0 };
         if tokens.len() as f64 * diameter > 0.7 * TAU * self.radius {
-            return;
+            return false;
         }
+        tokens.retain(|token| self.is_visible(token.position));
         let exact = Vec::from_iter(tokens.iter().map(|token| ring_angle(token.position)));
         let spread = spread_angles(&exact, diameter / self.radius);
         for (token, angle) in tokens.iter().zip(spread) {
@@ -274,6 +354,7 @@ impl Ring<'_> {
                 );
             }
         }
+        true
     }
 
     /// Whether the user positions this node's tokens, in which case handles replace its discs.
@@ -339,7 +420,8 @@ impl Ring<'_> {
 
     /// Draws a sample of the keys as dots, with one path for each color to keep the document small.
     fn draw_key_dots(self, scene: &mut Scene) {
-        let keys = &self.subject.map.keys;
+        let keys = self.subject.map.keys.iter().filter(|key| self.is_visible(key.position));
+        let keys = Vec::from_iter(keys);
         let mut paths: BTreeMap<Option<usize>, String> = BTreeMap::new();
         for key in keys.iter().step_by(keys.len().div_ceil(MAX_KEY_DOTS).max(1)) {
             let hue = self.subject.key_hue(key).filter(|_| !key.is_lost).map(|hue| hue % HUES);

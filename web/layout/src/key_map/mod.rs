@@ -1,4 +1,4 @@
-//! Lays out the close-up of key placement.
+//! Lays out the picture of key placement, as a lesson's close-up or as the stage's [`overview`].
 //!
 //! The picture answers two questions. Its *diagram* shows how a key leads to a node, and differs by
 //! strategy: a ring, a line of ranges, a calculation or a map. Its *cards* show what each node stores
@@ -22,6 +22,7 @@ mod copies;
 mod hash_line;
 mod hash_ring;
 mod lookup;
+pub mod overview;
 mod ranges;
 mod remainders;
 mod scene;
@@ -32,16 +33,17 @@ mod tables;
 #[cfg(test)]
 mod tests;
 mod wording;
+pub mod zoom;
 
 use std::collections::BTreeMap;
 
 use shardlab_base::NodeId;
-pub use shardlab_placement_view::KeyMap;
-use shardlab_placement_view::{PlacedKey, Scheme};
+pub use shardlab_placement_view::{KeyMap, PlacedKey, Scheme};
 
 use crate::picture::model::Note;
 use crate::point::{Rect, Size};
 pub use scene::{Action, Choice, Mark, Scene, Slider, Stop, Stroke};
+pub use wording::rule;
 
 /// The parts that a highlight such as `hide cards` leaves out.
 pub const OPTIONAL_PARTS: [&str; 7] =
@@ -81,6 +83,8 @@ pub struct Subject<'a> {
     pub inputs: &'a [Input],
     /// The number of keys that all changes so far have moved.
     pub total_moved: u64,
+    /// Set if the diagram is part of an overview, whose user and not a lesson directs the attention.
+    pub focus: Option<overview::Focus<'a>>,
 }
 
 impl<'a> Subject<'a> {

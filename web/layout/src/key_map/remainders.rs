@@ -123,7 +123,7 @@ fn draw_tiles(scene: &mut Scene, subject: Subject<'_>, index: usize, area: Rect,
         if subject.is_highlighted("steps 0") {
             note.clear();
         } else if chip.source.is_none() && !chip.short_note.is_empty() {
-            note = chip.short_note.replace("old copy", "old");
+            note.clone_from(&chip.short_note);
         }
         // A key that has moved gives part of its tile to a tag in the color of its former node.
         let mut tile = frame;

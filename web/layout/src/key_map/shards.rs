@@ -8,16 +8,22 @@ use std::collections::BTreeMap;
 
 use shardlab_base::NodeId;
 
-use super::{Scene, Subject};
+use super::{Scene, Scheme, Subject};
 use crate::point::{Point, Rect};
 
-/// With more shards than this, one square stands for several.
+/// If the squares would be more or smaller than this, one stands for several shards.
 const MAX_CELLS: usize = 2_048;
+const MIN_CELL_AREA: f64 = 64.0;
+const MIN_WIDTH_FOR_LEGEND: f64 = 260.0;
 
 /// Each square has its owner's color. `owners` is indexed by shard.
 pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, owners: &[NodeId], area: Rect) {
-    let stride = owners.len().div_ceil(MAX_CELLS).max(1);
-    let (count, height) = (owners.len().div_ceil(stride), area.height - 24.0);
+    let has_legend =
+        area.width >= MIN_WIDTH_FOR_LEGEND && matches!(subject.map.scheme, Scheme::Shards(_));
+    let height = (area.height - if has_legend { 24.0 } else { 0.0 }).max(1.0);
+    let capacity = ((area.width * height / MIN_CELL_AREA) as usize).clamp(1, MAX_CELLS);
+    let stride = owners.len().div_ceil(capacity).max(1);
+    let count = owners.len().div_ceil(stride);
     // Square cells fill the area best if columns / rows equals width / height.
     let columns = (count as f64 * area.width / height).sqrt().ceil().max(1.0) as usize;
     let pitch = (area.width / columns as f64).min(height / count.div_ceil(columns) as f64);
@@ -34,6 +40,9 @@ pub(super) fn draw(scene: &mut Scene, subject: Subject<'_>, owners: &[NodeId], a
     }
     for (hue, data) in paths {
         scene.stroke(&hue.to_string(), "area", Some(hue), data);
+    }
+    if !has_legend {
+        return;
     }
     let legend =
         format!("Each square stands for {}.", crate::unit::quantity(stride as u64, "shards"));

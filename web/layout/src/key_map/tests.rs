@@ -52,6 +52,7 @@ fn highlighted_scene(scheme: Scheme, inputs: &[Input], highlights: &[&str], size
             highlights: &highlights,
             inputs,
             total_moved: 0,
+            focus: None,
         },
         size,
     )

@@ -14,9 +14,7 @@ use crate::unit::{quantity, with_commas};
 const MIN_REQUESTS_FOR_SUMMARY: usize = 20;
 
 pub(super) fn draw_rule(scene: &mut Scene, map: &KeyMap, body: Rect) {
-    if let Some(rule) = rule(map) {
-        scene.label("caption", Rect { y: 2.0, height: 21.0, ..body }, &rule);
-    }
+    scene.label("caption", Rect { y: 2.0, height: 21.0, ..body }, &rule(map));
 }
 
 /// Draws the sentences below `body`, unless a client is drawn in their place.
@@ -38,26 +36,29 @@ pub(super) fn draw_summaries(scene: &mut Scene, subject: Subject<'_>, body: Rect
     }
 }
 
-/// One sentence that says how the strategy finds a key's node, unless a lookup shows it.
-fn rule(map: &KeyMap) -> Option<String> {
-    let rule = match &map.scheme {
+/// One sentence that says how the strategy finds a key's node.
+#[must_use]
+pub fn rule(map: &KeyMap) -> String {
+    match &map.scheme {
         Scheme::Ring(_) if map.replicas > 1 => {
             format!("A key is stored on the next {} nodes clockwise.", map.replicas)
         }
         Scheme::Ring(_) => "A key belongs to the next node clockwise.".to_owned(),
-        Scheme::Modulo => return None,
+        Scheme::Modulo => "The remainder of a key's hash picks its node.".to_owned(),
         Scheme::Ranges(ranges) if ranges.len() == 1 => "One range holds all keys.".to_owned(),
         Scheme::Ranges(_) => "Split points cut the sorted keys into ranges.".to_owned(),
         Scheme::Shards(owners) => {
-            format!("key → one of {} → node", quantity(owners.len() as u64, "shards"))
+            format!(
+                "Keys hash to {}, and nodes own those.",
+                quantity(owners.len() as u64, "shards")
+            )
         }
         Scheme::Directory(_) => "The directory names the node for each entry.".to_owned(),
         Scheme::Buckets if map.strategy == "rendezvous" => {
             "The node with the highest hash(key, node) wins.".to_owned()
         }
         Scheme::Buckets => format!("The {} strategy picks each key's node.", map.strategy),
-    };
-    Some(rule)
+    }
 }
 
 /// The most serious thing that has happened to the data.
@@ -105,13 +106,5 @@ fn request_summary(map: &KeyMap) -> Option<Mark> {
 
 pub(super) fn request_with_answer(request: &KeyRequest) -> String {
     let answer = request.answer.as_deref().unwrap_or("waiting…");
-    format!("{} → {answer}", request_text(&request.text))
-}
-
-/// Omits the bare count in `scan ann 3`, because the answer states it in words.
-fn request_text(operation: &str) -> String {
-    match operation.strip_prefix("scan ").and_then(|arguments| arguments.rsplit_once(' ')) {
-        Some((start, _count)) => format!("scan from {start}"),
-        None => operation.to_owned(),
-    }
+    format!("{} → {answer}", request.text)
 }

@@ -80,7 +80,7 @@ pub struct NodeBox {
 
 impl NodeBox {
     /// An empty outline, with a fence if the node is cut off.
-    pub(super) fn new(node: &Node, role: &'static str, port: Port, radius: f64) -> Self {
+    pub(crate) fn new(node: &Node, role: &'static str, port: Port, radius: f64) -> Self {
         let mut shapes = vec![Shape::rect("picture-box", port.frame, radius)];
         if node.is_cut_off {
             shapes.push(Shape::rect("picture-fence", inset(port.frame, -2.0, -2.0), radius + 2.0));

@@ -101,7 +101,7 @@ pub fn inset(frame: Rect, horizontal: f64, vertical: f64) -> Rect {
 }
 
 /// Appends a rectangle to the data of a combined path.
-pub(super) fn push_rect(path: &mut String, Rect { x, y, width, height }: Rect) {
+pub(crate) fn push_rect(path: &mut String, Rect { x, y, width, height }: Rect) {
     for (command, value) in [('M', x), (' ', y), ('h', width), ('v', height), ('h', -width)] {
         path.push(command);
         push_fixed(path, value, 1);

@@ -22,7 +22,7 @@ pub fn download() {
 }
 
 /// An image of the lab page, without its notices, whose footer holds the page's address.
-fn capture() -> Option<SvgImage> {
+pub(super) fn capture() -> Option<SvgImage> {
     let root = document().document_element()?;
     let page = root.query_selector(".lab").ok()??;
     let bounds = page.get_bounding_client_rect();

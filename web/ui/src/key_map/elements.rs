@@ -17,6 +17,17 @@ fn color(hue: Option<usize>) -> String {
     hue.map_or_else(|| "var(--text-muted)".to_owned(), hue_color)
 }
 
+/// The pattern that fills the arcs whose keys are lost.
+pub(super) fn hatching() -> AnyView {
+    view! {
+        <pattern id="key-map-hatch" width="7" height="7" patternUnits="userSpaceOnUse"
+            patternTransform="rotate(45)">
+            <rect width="2.5" height="7"></rect>
+        </pattern>
+    }
+    .into_any()
+}
+
 pub(super) fn stroke(stroke: ReadSignal<Stroke>) -> AnyView {
     view! {
         <path data-kind=move || stroke.read().class d=move || stroke.read().data.clone() pathLength="1"

@@ -1,10 +1,18 @@
-//! The [close-up](crate::closeup) of key placement, which the placement and ring labs share.
+//! The picture of key placement, which the placement and ring labs share.
 //!
-//! `shardlab_layout::key_map` positions everything. This module collects what that layout needs from
-//! the player, and `elements` and `slider` turn the resulting scene into HTML.
+//! `shardlab_layout::key_map` positions everything. This module collects what the layout of the
+//! [close-up](crate::closeup) needs from the player, and `elements` and `slider` turn the resulting
+//! scene into HTML. `overview` draws the same diagram on the stage, where the user can `zoom`, step
+//! through the keys (`key_navigation`) and select `links`.
 
 mod elements;
+mod key_navigation;
+mod links;
+mod overview;
 mod slider;
+mod zoom;
+
+pub use overview::stage;
 
 use shardlab_layout::palette::hue_color;
 use shardlab_runtime::scenario::{Assertion, Comparison, Expectation, Expected};
@@ -76,6 +84,7 @@ pub fn closeup(player: Player, cluster: usize, read: ReadKeyMap) -> AnyView {
             highlights: &highlights,
             inputs: &inputs,
             total_moved,
+            focus: None,
         };
         if size.width > 0.0 && !map.nodes.is_empty() {
             lay_out(subject, size)
@@ -109,10 +118,7 @@ pub fn closeup(player: Player, cluster: usize, read: ReadKeyMap) -> AnyView {
                 style:width=move || elements::length(scene.read().size.width)
                 style:height=move || elements::length(scene.read().size.height)>
                 <svg viewBox=view_box aria-hidden="true">
-                    <pattern id="key-map-hatch" width="7" height="7" patternUnits="userSpaceOnUse"
-                        patternTransform="rotate(45)">
-                        <rect width="2.5" height="7"></rect>
-                    </pattern>
+                    {elements::hatching()}
                     {strokes}
                 </svg>
                 {sliders}
@@ -222,7 +228,7 @@ fn statuses(snapshot: &Snapshot) -> BTreeMap<String, Note> {
         let is_cut_off =
             snapshot.partitions.iter().any(|partition| partition.smaller_side().contains(&node.id));
         let (tone, text) = match (node.power, node.member_status) {
-            (PowerState::Down, _) => (Tone::Fault, status_label(node)),
+            (PowerState::Down, _) => (Tone::Fault, "down"),
             _ if is_cut_off => (Tone::Fault, "cut off"),
             (PowerState::Up, MemberStatus::Serving | MemberStatus::NonMember) => return None,
             (PowerState::Up, MemberStatus::Joining | MemberStatus::Leaving) => {

@@ -136,7 +136,7 @@ struct Port<'a> {
 /// the gutter, and those beyond a partition share one just below it.
 fn port(scene: &Scene, id: NodeId, has_clients_on_top: bool) -> Option<Port<'_>> {
     fn within(cards: &[NodeCard], id: NodeId, x: f64) -> Option<Port<'_>> {
-        let node = cards.iter().find(|node| node.card.id == id)?;
+        let node = cards.iter().find(|node| node.ids.contains(&id))?;
         let y = f64::midpoint(node.slot.start, node.slot.end);
         Some(Port { name: short_name(&node.full_name), position: Point::new(x, y) })
     }
@@ -172,15 +172,19 @@ struct Band {
 /// The bands end side by side, so that two clients of one node can be told apart.
 fn bands(scene: &Scene) -> Vec<Band> {
     let middle_index = (scene.clients.len() as f64 - 1.0) / 2.0;
-    let bands = scene.clients.iter().enumerate().filter_map(|(index, client)| {
+    let clients = scene.clients.iter().enumerate();
+    let pairs = clients.flat_map(|(index, client)| {
+        client.contacts.iter().map(move |contact| (index, client, *contact))
+    });
+    let bands = pairs.filter_map(|(index, client, contact)| {
         // A narrow board draws only the end of a band, so the client's place does not matter there.
         let from = port(scene, client.card.id, /* has_clients_on_top */ false)?;
-        let to = port(scene, client.contact?, /* has_clients_on_top */ false)?;
+        let to = port(scene, contact, /* has_clients_on_top */ false)?;
         let offset = 2.0 * PORT_OFFSET * (index as f64 - middle_index);
         Some(Band {
             route: Route::between(from.position, Point::new(to.position.x, to.position.y + offset)),
             hue: client.card.hue.clone()?,
-            description: format!("{} talked to {}", display_name(from.name), to.name),
+            description: format!("{} talked to {}", client.title, to.name),
         })
     });
     bands.collect()

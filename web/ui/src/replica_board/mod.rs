@@ -1,4 +1,5 @@
-//! The *board*: the [close-up](crate::closeup) that the replication labs share.
+//! The *board*: the picture that the replication labs share, as a lesson's
+//! [close-up](crate::closeup) and, with less detail, on the stage.
 //!
 //! Replication is about comparing copies, so each node is a row, and whatever should agree between
 //! nodes, such as a log index or a key, is a column. The clients stand to the left of the rows, and
@@ -6,12 +7,14 @@
 //!
 //! A lab describes its cluster as a [`Board`] of [`Tile`]s. `scene` adds what is the same in every
 //! lab, `messages` draws the gutter, `losses` finds its broken arrows, `track` lays out periods of
-//! time, `contacts` finds the node that each client talked to, and `view` draws the rest.
+//! time, `contacts` finds the node that each client talked to, `view` draws the rest, and `stage`
+//! fits boards into their frames.
 
 mod contacts;
 mod losses;
 mod messages;
 mod scene;
+mod stage;
 mod track;
 mod view;
 
@@ -23,14 +26,15 @@ use shardlab_runtime::scenario::closeup::CloseupOptions;
 
 pub use losses::{LostMessage, lost_messages};
 pub use scene::{MAX_CLIENTS, client_hue};
+pub use stage::{Describe, stage};
 pub use track::{Bar, TimeAxis};
 pub use view::{replica_board, tiles, watch_board};
 
-use crate::player::Target;
 use crate::player::session::{NodeId, NodeSnapshot, Session, Snapshot};
+use crate::player::{SelectedItem, Target};
 use crate::views::display::short_name;
 
-/// Further nodes are counted but not drawn.
+/// A close-up counts further nodes, but does not draw them.
 pub const MAX_ROWS: usize = 7;
 
 /// Requests up to this time only prepare a lesson, by storing a first value or finding the leader.
@@ -51,6 +55,17 @@ pub struct BoardContext<'a> {
     pub options: &'a CloseupOptions<'a>,
     /// The board is part of the course, whose scenarios begin with a set-up, and not of a lab.
     pub is_in_course: bool,
+    /// `None` in a close-up.
+    pub on_stage: Option<OnStage>,
+}
+
+/// The conditions of a board on the stage, which must stay legible in any run.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct OnStage {
+    /// The width of the cluster's frame, in pixels.
+    pub width: f64,
+    /// Generated traffic changes requests and values too quickly for anybody to read them.
+    pub is_busy: bool,
 }
 
 impl<'a> BoardContext<'a> {
@@ -111,6 +126,19 @@ impl<'a> BoardContext<'a> {
         self.options.hides(part)
     }
 
+    #[must_use]
+    pub fn is_busy(self) -> bool {
+        self.on_stage.is_some_and(|stage| stage.is_busy)
+    }
+
+    /// The cluster's name as the beginning of a headline, if there are several to tell apart.
+    #[must_use]
+    pub fn cluster_prefix(self) -> String {
+        let clusters = &self.snapshot.clusters;
+        let compared = clusters.get(self.cluster).filter(|_| clusters.len() > 1);
+        compared.map_or_default(|cluster| format!("{}: ", cluster.name))
+    }
+
     /// Whether no partition separates the two nodes.
     #[must_use]
     pub fn are_connected(self, pair: [NodeId; 2]) -> bool {
@@ -139,6 +167,8 @@ impl<'a> BoardContext<'a> {
 /// A lab's description of one cluster at the playhead.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Board {
+    /// The sentences above the rows, which take the place of a lesson's narration on the stage.
+    pub banner: Vec<Tile>,
     /// The text above the nodes' names, which says what the columns are.
     pub corner: String,
     /// One for each column.
@@ -148,6 +178,8 @@ pub struct Board {
     pub requests: BTreeMap<NodeId, LatestRequest>,
     /// A further note for a client's speech bubble, such as the version that its write carries.
     pub client_notes: BTreeMap<NodeId, Tile>,
+    /// For the clients that have no entry in `requests`, the nodes with which they talk.
+    pub contacts: BTreeMap<NodeId, Vec<NodeId>>,
     pub lost_messages: Vec<LostMessage>,
     /// By the sequence number of the send. A message with an empty label is drawn as a dot.
     pub message_labels: BTreeMap<u32, String>,
@@ -173,6 +205,8 @@ pub struct Tile {
     /// A CSS color. The lab decides what color means, such as a term or a value.
     pub hue: Option<String>,
     pub is_highlighted: bool,
+    /// The item that pressing the tile shows in the inspector.
+    pub selects: Option<SelectedItem>,
     /// Empty unless the tile is a track of a [`TimeAxis`].
     pub bars: Vec<Bar>,
     /// Tiles within this one, such as the counters of a version vector.
@@ -203,6 +237,8 @@ pub struct Card {
     pub hue: Option<String>,
     /// Set for a leader or a coordinator.
     pub is_in_charge: bool,
+    /// A lab's own name for the node's state, such as `candidate`, for style sheets and tests.
+    pub state: Option<&'static str>,
     /// Remarks on the node itself, such as its role or a fault.
     pub notes: Vec<Tile>,
     pub timer: Option<Timer>,

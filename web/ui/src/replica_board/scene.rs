@@ -2,10 +2,10 @@
 //!
 //! A partition is drawn as a line between two neighboring rows, and each client moves to the side
 //! that it can reach. For example, with `n1 c1 | n2 n3 c2`, the line runs below n1, c1 stands
-//! beside n1, and c2 beside the other two. Rows are never reordered, so a side whose nodes are not
-//! neighbors leaves the clients where they are.
+//! beside n1, and c2 beside the other two. A lesson never reorders its rows, so a side whose nodes
+//! are not neighbors leaves the clients where they are. The stage moves the smaller side to the top.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use shardlab_layout::picture::model::Node;
@@ -25,6 +25,8 @@ pub const MAX_CLIENTS: usize = 3;
 /// Terms and values take the first colors of the palette, so clients take later ones.
 const CLIENT_HUES: [&str; MAX_CLIENTS] = ["var(--node-5)", "var(--node-6)", "var(--node-4)"];
 const CUT_OFF: &str = "cut off";
+/// The stage mentions a machine's load only from this utilization on.
+const BUSY_CPU_PERCENT: u32 = 75;
 
 /// Everything that the board draws, apart from the positions of messages.
 #[derive(Clone, PartialEq)]
@@ -46,6 +48,10 @@ pub(super) struct Scene {
 pub(super) struct NodeCard {
     pub card: Card,
     pub full_name: String,
+    /// The name on screen, such as `Ann` or `4 clients`.
+    pub title: String,
+    /// The node's own ID, and those of the other clients that the card stands for.
+    pub ids: Vec<NodeId>,
     pub power: PowerState,
     pub is_cut_off: bool,
     /// A partition separates this row from the one above it. For a client, the rows that it reaches
@@ -53,8 +59,8 @@ pub(super) struct NodeCard {
     pub is_below_partition: bool,
     /// The top and bottom of the card's slot, as percentages of the height of all rows.
     pub slot: Range<f64>,
-    /// For a client, the node that served its latest request.
-    pub contact: Option<NodeId>,
+    /// For a client, the nodes that served its latest request.
+    pub contacts: Vec<NodeId>,
     pub is_highlighted: bool,
 }
 
@@ -69,10 +75,24 @@ impl Scene {
         });
         let clients =
             own_nodes.filter(|node| node.role == Role::Client && !context.hides("clients"));
-        let mut clients: Vec<_> =
-            clients.map(|node| client_card(context, &board, node.id)).collect();
+        let mut clients = Vec::from_iter(clients.map(|node| node.id));
+        let are_folded =
+            context.is_busy() || (context.on_stage.is_some() && clients.len() > MAX_CLIENTS);
+        if are_folded {
+            board.requests.clear();
+            board.client_notes.clear();
+            clients.retain(|id| nodes.iter().any(|node| node.id == id.0));
+        }
+        let mut clients =
+            Vec::from_iter(clients.into_iter().map(|id| client_card(context, &board, id)));
         let mut rows = std::mem::take(&mut board.rows);
-        board.footer.extend(truncate(&mut rows, MAX_ROWS, "nodes"));
+        if context.on_stage.is_some() {
+            rows.sort_by_key(|row| {
+                !nodes.iter().any(|node| node.id == row.id.0 && node.is_cut_off)
+            });
+        } else {
+            board.footer.extend(truncate(&mut rows, MAX_ROWS, "nodes"));
+        }
         board.footer.extend(truncate(&mut clients, MAX_CLIENTS, "clients"));
         board.footer.extend(partition_sentences(context, &nodes, &rows, &clients));
         let mut rows: Vec<_> = rows
@@ -89,8 +109,19 @@ impl Scene {
             .collect();
         for client in &mut clients {
             let id = client.card.id;
-            client.contact =
-                board.requests.get(&id).and_then(|latest| contact(context, id, latest));
+            if let Some(node) = nodes.iter().find(|node| are_folded && node.id == id.0) {
+                (client.title, client.ids) = (node.title(), node.ids().map(NodeId).collect());
+            }
+            client.contacts = match board.requests.get(&id) {
+                Some(latest) => Vec::from_iter(contact(context, id, latest)),
+                None => {
+                    let listed =
+                        client.ids.iter().filter_map(|id| board.contacts.get(id)).flatten();
+                    let reachable =
+                        listed.copied().filter(|node| context.are_connected([id, *node]));
+                    BTreeSet::from_iter(reachable).into_iter().collect()
+                }
+            };
         }
         share_evenly(rows.iter_mut().collect(), &(0.0..100.0));
         share_evenly(clients.iter_mut().collect(), &(0.0..100.0));
@@ -295,7 +326,7 @@ fn client_card(context: BoardContext<'_>, board: &Board, id: NodeId) -> Card {
         notes.insert(notes.len().min(1), note.clone());
     }
     let hue = Some(client_hue(context.name(id)).to_owned());
-    Card { id, hue, is_in_charge: false, notes, timer: None, cells: Vec::new() }
+    Card { id, hue, is_in_charge: false, state: None, notes, timer: None, cells: Vec::new() }
 }
 
 /// A machine that has lost only one of its links to its peers is not isolated, so its note names
@@ -314,6 +345,14 @@ fn cut_off_note(context: BoardContext<'_>, node: &NodeSnapshot) -> String {
     }
 }
 
+/// A lesser fault, a client's recent retries, or else an overload.
+fn trouble_note(node: &Node) -> Option<Tile> {
+    let overload = node.load.filter(|load| load.cpu_percent >= BUSY_CPU_PERCENT);
+    let text =
+        node.warning.clone().or(overload.map(|load| format!("CPU {} %", load.cpu_percent)))?;
+    Some(Tile::new(if node.lost_requests > 0 { "fault" } else { "waiting" }, text))
+}
+
 /// Adds notes about the machine's power, reachability and clock. The caller assigns the slot.
 fn with_faults(
     context: BoardContext<'_>,
@@ -323,8 +362,8 @@ fn with_faults(
 ) -> Option<NodeCard> {
     let id = card.id;
     let state = context.node(id)?;
-    let is_cut_off =
-        nodes.iter().any(|node| node.is_cut_off && node.ids().any(|member| member == id.0));
+    let node = nodes.iter().find(|node| node.ids().any(|member| member == id.0));
+    let is_cut_off = node.is_some_and(|node| node.is_cut_off);
     match state.power {
         PowerState::Down => card.notes.insert(0, Tile::new("fault", "crashed")),
         PowerState::Paused => card.notes.push(Tile::new("waiting", "paused")),
@@ -332,6 +371,9 @@ fn with_faults(
             card.notes.push(Tile::new("waiting", cut_off_note(context, state)));
         }
         PowerState::Up => {}
+    }
+    if context.on_stage.is_some() && state.power == PowerState::Up {
+        card.notes.extend(node.and_then(trouble_note));
     }
     let clock = clock_note(context, drift_ppm, state);
     card.notes.extend(clock.map(|tile| tile.highlight(context.has_part_on("clock", id))));
@@ -342,11 +384,13 @@ fn with_faults(
     Some(NodeCard {
         card,
         full_name: state.name.clone(),
+        title: context.display_name(id),
+        ids: vec![id],
         power: state.power,
         is_cut_off,
         is_below_partition: false,
         slot: 0.0..100.0,
-        contact: None,
+        contacts: Vec::new(),
         is_highlighted,
     })
 }

@@ -14,7 +14,7 @@ use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
 
 pub use crate::view::key_map::key_map;
-pub use crate::view::views::{AnalysisView, KeyRangeView, NamedMove, NodeLoadView, SampledKey};
+pub use crate::view::views::{AnalysisView, NamedMove, NodeLoadView};
 
 /// The keys that the last change moved between nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -48,12 +48,6 @@ pub fn analyses(session: &Session) -> BTreeMap<usize, AnalysisView> {
 #[must_use]
 pub fn fingerprints(session: &Session) -> Vec<u64> {
     session.lab_clusters().map(views::fingerprint).collect()
-}
-
-/// At most `limit` evenly sampled keys, with their owners.
-#[must_use]
-pub fn sample_keys(session: &Session, cluster: usize, limit: usize) -> Vec<SampledKey> {
-    views::sample_keys(session.cluster_nodes(cluster), limit)
 }
 
 /// The keys moved by each analysis's last change before the current playback time.

@@ -1,8 +1,8 @@
 //! The data that the page and the CLI show for a placement analysis, and for a comparison of
 //! strategies.
 //!
-//! A view combines the analyzer's latest report with details of its placement map, such as the
-//! points of a ring. A comparison runs one analysis per strategy on the same keys, and each
+//! A view combines the analyzer's latest report with details of its placement map.
+//! A comparison runs one analysis per strategy on the same keys, and each
 //! contributes a row. The crate's root defines *analysis*, *change* and *fan-out*.
 
 use super::display::change_label;
@@ -13,14 +13,10 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::NodeId;
-use shardlab_base::hash::{HashFunction, StableHasher};
+use shardlab_base::hash::StableHasher;
 use shardlab_base::number::{DisplayUnit, Number};
-use shardlab_placement::explain::hash_space;
-use shardlab_placement::keys::{DENSITY_BUCKETS, density_bucket};
-use shardlab_placement::ring::HashSpace;
 use shardlab_placement::{Placement, PlacementMap, WeightedNode};
 use shardlab_runtime::lab::ClusterView;
-use shardlab_runtime::session::view_model::RingPointView;
 
 /// A benchmark stops once its keys total this size, so that very long keys cannot freeze the page.
 const MAX_BENCHMARK_KEY_BYTES: usize = 16 << 20;
@@ -44,26 +40,6 @@ pub struct NodeLoadView {
     pub keys: u32,
     /// Fraction of the key space owned, in millionths.
     pub key_space_ppm: u32,
-}
-
-/// One range of a range-partitioned analysis, which ends where the next one starts.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct KeyRangeView {
-    /// Inclusive.
-    pub start: String,
-    pub node: NodeId,
-    pub keys: u32,
-}
-
-/// A key that the page draws, with its owners before and after the last change.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct SampledKey {
-    pub key: String,
-    /// The key's 64-bit hash: its position on the ring, or its XXH3 hash if there is no ring.
-    pub position: u64,
-    pub node: NodeId,
-    /// The owner before the last change.
-    pub previous_node: NodeId,
 }
 
 /// The state of an analysis after its last change.
@@ -97,14 +73,6 @@ pub struct AnalysisView {
     pub fan_out_thousandths: u32,
     /// Size of the state needed to route a key, such as a ring or a lookup table.
     pub routing_bytes: u64,
-    /// Ring tokens in position order; empty for other strategies.
-    pub ring_tokens: Vec<RingPointView>,
-    /// Empty unless the strategy has fixed slots.
-    pub slot_owners: Vec<NodeId>,
-    /// In key order; empty unless range-partitioned.
-    pub ranges: Vec<KeyRangeView>,
-    /// Key counts in `DENSITY_BUCKETS` equal ranges of the hash space.
-    pub hash_histogram: Vec<u32>,
 }
 
 /// The measurements of one analysis in the comparison table.
@@ -212,10 +180,6 @@ pub fn analysis_view(cluster: ClusterView<'_, PlacementAnalyzer>) -> Option<Anal
         moves: named_moves(report),
         fan_out_thousandths: report.range_query_fan_out(),
         routing_bytes: report.routing_bytes,
-        ring_tokens: ring_tokens(analyzer),
-        slot_owners: analyzer.placement().partition_owners().to_vec(),
-        ranges: key_ranges(analyzer),
-        hash_histogram: hash_histogram(analyzer),
     })
 }
 
@@ -229,68 +193,11 @@ fn node_load_view(load: &NodeKeyLoad, member: WeightedNode) -> NodeLoadView {
     }
 }
 
-fn ring_tokens(analyzer: &PlacementAnalyzer) -> Vec<RingPointView> {
-    let points = analyzer.placement().points().iter();
-    points.map(|point| RingPointView { position: point.position, node: point.node }).collect()
-}
-
-/// Empty unless the analysis is range-partitioned.
-fn key_ranges(analyzer: &PlacementAnalyzer) -> Vec<KeyRangeView> {
-    let PlacementMap::Range(range) = analyzer.placement() else { return Vec::new() };
-    let counts = range.keys_per_range(analyzer.keys());
-    let views = range.partitions().iter().zip(counts).map(|(partition, keys)| KeyRangeView {
-        start: String::from_utf8_lossy(&partition.start).into_owned(),
-        node: partition.node,
-        keys,
-    });
-    views.collect()
-}
-
-/// The key set's own histogram assumes XXH3, so a ring with another hash function needs a recount.
-fn hash_histogram(analyzer: &PlacementAnalyzer) -> Vec<u32> {
-    let keys = analyzer.keys();
-    match hash_space(analyzer.placement()) {
-        None | Some(HashSpace::Hash64(HashFunction::Xxh3)) => {
-            let mut histogram = keys.hash_histogram().to_vec();
-            // A set without keys has no buckets.
-            histogram.resize(DENSITY_BUCKETS, 0);
-            histogram
-        }
-        Some(space) => {
-            let mut histogram = alloc::vec![0; DENSITY_BUCKETS];
-            for index in 0..keys.len() {
-                histogram[density_bucket(space.position(keys.hashed_key(index)))] += 1;
-            }
-            histogram
-        }
-    }
-}
-
 /// A cheap hash that changes whenever `analysis_view` does.
 #[must_use]
 pub fn fingerprint(cluster: ClusterView<'_, PlacementAnalyzer>) -> u64 {
     let report = analyzer(cluster).and_then(PlacementAnalyzer::report);
     report.map_or(0, |report| StableHasher::of(&**report))
-}
-
-/// At most `limit` evenly sampled keys. A limit of 0 is treated as 1.
-#[must_use]
-pub fn sample_keys(cluster: ClusterView<'_, PlacementAnalyzer>, limit: usize) -> Vec<SampledKey> {
-    let Some(analyzer) = analyzer(cluster) else { return Vec::new() };
-    let (keys, hash_space) = (analyzer.keys(), hash_space(analyzer.placement()));
-    let step = keys.len().div_ceil(limit.max(1)).max(1);
-    (0..keys.len())
-        .step_by(step)
-        .map(|index| SampledKey {
-            key: String::from_utf8_lossy(keys.key(index)).into_owned(),
-            position: hash_space.map_or_else(
-                || keys.positions()[index],
-                |space| space.position(keys.hashed_key(index)),
-            ),
-            node: analyzer.owners()[index],
-            previous_node: analyzer.previous_owners()[index],
-        })
-        .collect()
 }
 
 /// Measures the `COLUMNS` of one analysis, trying a join and a leave on copies of its placement.

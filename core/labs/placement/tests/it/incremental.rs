@@ -1,8 +1,9 @@
 //! A placement analysis (`place`) computes where a strategy puts keys, without simulating nodes.
 //! Computing it in small steps must give the same results as a single pass.
 
+use shardlab_lab_placement::view::view_model::key_map;
 use shardlab_lab_placement::view::view_model::startup_stage;
-use shardlab_lab_placement::view::views::{analysis_view, sample_keys};
+use shardlab_lab_placement::view::views::analysis_view;
 use shardlab_runtime::session::{Session, Time};
 
 use crate::LABS;
@@ -31,10 +32,7 @@ fn incremental_analysis_matches_single_pass() {
         );
         assert!(actual.as_ref().is_some_and(|view| view.keys == 60_000 && view.nodes.len() == 5));
         assert_eq!(actual, expected);
-        assert_eq!(
-            sample_keys(incremental.cluster_nodes(cluster), /* limit */ 1_000),
-            sample_keys(single_pass.cluster_nodes(cluster), /* limit */ 1_000)
-        );
+        assert_eq!(key_map(&incremental, cluster), key_map(&single_pass, cluster));
     }
     // The analysis also follows an edit that adds a sixth node.
     incremental.edit(&SCENARIO.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));

@@ -213,14 +213,6 @@ impl InspectionHooks for Spec {
         };
         (0..topology.group_count).map(status).collect()
     }
-
-    fn badges(process: &Process) -> Vec<String> {
-        // Clients have no badges, and inspecting them in every frame would be wasted.
-        if process.config().member.role == ProgramRole::Client {
-            return Vec::new();
-        }
-        process.inspect().badge.iter().cloned().collect()
-    }
 }
 
 impl MetricHooks for Spec {

@@ -2,6 +2,7 @@
 
 use crate::{cluster, failure_of, log_lines, run, run_alone};
 use shardlab_lab_program::Position;
+use shardlab_lab_program::view::view_model::members;
 
 #[test]
 fn timers_fire_in_order_on_the_simulated_clock() {
@@ -105,15 +106,16 @@ fn a_rejection_that_gets_its_handler_in_the_same_step_is_no_error() {
 fn the_inspector_shows_top_level_variables_or_what_the_program_chooses() {
     require_engine!();
     let state = |code: &str| {
-        let node = run_alone(code).snapshot().nodes.remove(0);
+        let session = run_alone(code);
+        let node = session.snapshot().nodes.remove(0);
         let fields = node.state.iter().map(|field| format!("{}: {}", field.label, field.value));
-        (node.badges, fields.collect::<Vec<_>>())
+        (members(&session, 0).remove(0).badge, fields.collect::<Vec<_>>())
     };
     let variables =
         "const LIMIT = 3;\nlet count = 1;\nconst data = new Map([['x', [1]]]);\nconst f = () => 0;";
     assert_eq!(state(variables).1, ["count: 1", "data: Map {\"x\" → [1]}"]);
     let (badges, fields) = state("node.show(() => ({ badge: 7, fields: { Role: 'primary' } }));");
-    assert_eq!((badges, fields), (vec!["7".into()], vec!["Role: primary".into()]));
+    assert_eq!((badges, fields), (Some("7".into()), vec!["Role: primary".into()]));
     assert!(state("node.show(() => { for (;;); });").1[0].contains("too long"));
 }
 

@@ -11,7 +11,6 @@ use super::keywords;
 use crate::check::metrics::QuorumMetrics;
 use crate::system::layout::{Layout, Member, VNODES};
 use crate::system::replication::{ConsistencyLevel, DefaultLevels, NodeLocation};
-use crate::view::inspect;
 use crate::{Config, Process, Request, Spec};
 use alloc::format;
 use alloc::rc::Rc;
@@ -211,11 +210,6 @@ impl InspectionHooks for Spec {
         let owners = replicas.into_iter().map(|node| cluster.node_table().name(node)).collect();
         let lookup_steps = explain::ring_steps(key.position(), state.layout.points());
         Some(KeyLocation { position: key.position(), lookup_steps, owners })
-    }
-
-    /// Short status labels that the page draws at a node.
-    fn badges(process: &Process) -> Vec<String> {
-        inspect::badges(process)
     }
 }
 

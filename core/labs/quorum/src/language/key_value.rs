@@ -128,11 +128,7 @@ impl KeyValueHooks<Process> for Hooks {
                 MemberView { status, may_leave: false, weight: NODE_WEIGHT, key_space_ppm: *share },
             );
         }
-        Some(PlacementView {
-            points: state.layout.points().to_vec(),
-            members,
-            ..PlacementView::default()
-        })
+        Some(PlacementView { members, ..PlacementView::default() })
     }
 
     fn is_replicating(

@@ -56,21 +56,19 @@ pub fn disk_summary(_: &Config, disk: &Durable) -> Option<String> {
     ))
 }
 
-/// Short status labels shown next to a node.
+/// The background work of a running node.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct NodeBacklog {
+    /// The writes that the node keeps for replicas that were down.
+    pub hints: usize,
+    /// The node has lost its disk, and is fetching its keys from the other replicas.
+    pub is_rebuilding: bool,
+}
+
 #[must_use]
-pub fn badges(process: &Process) -> Vec<String> {
-    let Process::Node(node) = process else { return Vec::new() };
-    let hint_count = node.hints().len();
-    let hints = (hint_count > 0).then(|| pluralize(hint_count, "hint"));
-    // This runs on every frame, so large stores are not scanned.
-    let keys_with_siblings = if node.records().len() <= MAX_SCANNED_RECORDS {
-        node.records().iter().filter(|record| record.cells.values().len() > 1).count()
-    } else {
-        0
-    };
-    let siblings = (keys_with_siblings > 0).then(|| format!("{keys_with_siblings} with siblings"));
-    let rebuilding = node.is_rebuilding().then(|| String::from("rebuilding"));
-    [rebuilding, hints, siblings].into_iter().flatten().collect()
+pub fn backlog(cluster: ClusterView<'_, Process>, node: NodeId) -> NodeBacklog {
+    let Some(Process::Node(node)) = cluster.machine(node) else { return NodeBacklog::default() };
+    NodeBacklog { hints: node.hints().len(), is_rebuilding: node.is_rebuilding() }
 }
 
 /// One node's state for one key.

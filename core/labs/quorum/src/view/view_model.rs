@@ -6,6 +6,7 @@
 
 use crate::view::inspect;
 use alloc::vec::Vec;
+use shardlab_base::NodeId;
 use shardlab_runtime::session::Session;
 
 pub use crate::view::inspect::{
@@ -47,4 +48,9 @@ pub fn tree_differences(session: &Session) -> Option<Vec<MerkleDiffView>> {
         diffs.extend(inspect::merkle_diffs(cluster)?);
     }
     Some(diffs)
+}
+
+#[must_use]
+pub fn backlog(session: &Session, cluster: usize, node: NodeId) -> inspect::NodeBacklog {
+    inspect::backlog(session.cluster_nodes(cluster), node)
 }

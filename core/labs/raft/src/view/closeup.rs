@@ -13,7 +13,7 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::{Range, RangeInclusive};
+use core::ops::Range;
 use recent::RecentEvents;
 use serde::Serialize;
 use shardlab_base::{Duration, NodeId, Time};
@@ -96,6 +96,8 @@ pub struct RequestId {
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct LabelledEntry {
     pub label: String,
+    /// One word for the command, such as `write`.
+    pub kind: &'static str,
     /// The term of the leader that created the entry.
     pub term: u32,
     /// The entry is on the replica's disk, and not only in its memory.
@@ -145,12 +147,7 @@ pub enum Topic {
 
 /// Describes a group, with the log entries at `indexes`.
 #[must_use]
-pub fn group(
-    session: &Session,
-    cluster: usize,
-    indexes: &RangeInclusive<u64>,
-    topic: Topic,
-) -> GroupCloseup {
+pub fn group(session: &Session, cluster: usize, indexes: &[u64], topic: Topic) -> GroupCloseup {
     let Some(lab) = session.lab_view::<Process>(cluster) else { return GroupCloseup::default() };
     let nodes = lab.cluster;
     let recent = RecentEvents::scan(session, nodes);
@@ -270,12 +267,12 @@ fn running_replica(nodes: ClusterView<'_, Process>, node: NodeId) -> Option<&Rep
 fn replica_details(
     nodes: ClusterView<'_, Process>,
     node: NodeId,
-    indexes: &RangeInclusive<u64>,
+    indexes: &[u64],
     recent: &RecentEvents<'_>,
 ) -> Option<ReplicaDetails> {
     let (replica, disk) = (running_replica(nodes, node), nodes.durable(node));
     let log = replica.map(|replica| replica.raft().log()).or(disk.map(|disk| &disk.log))?;
-    let entries = indexes.clone().filter_map(|index| {
+    let entries = indexes.iter().filter_map(|&index| {
         let entry = log.get(Index(index))?;
         let label = wording::entry(entry, nodes.node_table());
         let is_duplicate = recent.was_skipped(node, index);
@@ -292,7 +289,18 @@ fn replica_details(
         let id = raft::EntryId::new(Index(index), entry.term);
         let is_synced = disk.is_some_and(|disk| disk.covers(id));
         let term = entry.term.0;
-        Some((index, LabelledEntry { label, term, is_synced, is_duplicate, request, value }))
+        Some((
+            index,
+            LabelledEntry {
+                label,
+                kind: wording::entry_kind(entry),
+                term,
+                is_synced,
+                is_duplicate,
+                request,
+                value,
+            },
+        ))
     });
     let items = replica.into_iter().flat_map(|replica| replica.store().items());
     let listed = items.filter(|item| item.value != Value::Tombstone).take(MAX_LISTED_KEYS);

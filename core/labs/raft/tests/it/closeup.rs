@@ -13,7 +13,7 @@ fn group_at(millis: u64, script: &str) -> GroupCloseup {
     let mut session = Session::open(LABS, text.as_str());
     session.run_to_end();
     session.seek(Time(millis * 1_000));
-    group(&session, 0, &(1..=8), Topic::Log)
+    group(&session, 0, &Vec::from_iter(1..=8), Topic::Log)
 }
 
 #[test]

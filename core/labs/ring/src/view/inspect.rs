@@ -17,9 +17,8 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::number::pluralize;
 use shardlab_base::{Duration, NodeId, NodeTable};
-use shardlab_placement::PlacementMap;
 use shardlab_runtime::lab::{
-    ClusterView, CommandGoal, Field, MemberStatus, MemberView, PlacementView, SlotRun, StreamView,
+    ClusterView, CommandGoal, Field, MemberStatus, MemberView, PlacementView, StreamView,
 };
 
 /// Describes the topology change in progress according to `cluster_map`.
@@ -126,9 +125,6 @@ pub fn placement_view(
         epoch: cluster_map.epoch,
         change_description: running_task(cluster_map)
             .map(|task| task_text(task, cluster.node_table())),
-        // Use the next ownership, so that a joining node's ring points show while it receives keys.
-        points: cluster_map.next_or_current_ownership().points().to_vec(),
-        slot_runs: slot_runs(cluster_map.ownership.placement()),
         members: members(cluster_map),
         streams: streams(cluster),
     })
@@ -253,29 +249,6 @@ fn member_status(cluster_map: &ClusterMap, node: NodeId) -> MemberStatus {
             None => MemberStatus::NonMember,
         },
     }
-}
-
-/// More runs than this cannot be drawn legibly.
-const MAX_SLOT_RUNS: usize = 512;
-
-/// The owner and length of each run in a slot or range table. A run consists of adjacent slots with
-/// one owner, or of a single key range. Empty for strategies without such a table, or above
-/// `MAX_SLOT_RUNS`.
-fn slot_runs(placement: &PlacementMap) -> Vec<SlotRun> {
-    let mut runs: Vec<SlotRun> = Vec::new();
-    if let PlacementMap::Range(range) = placement {
-        runs.extend(
-            range.partitions().iter().map(|partition| SlotRun { owner: partition.node, length: 1 }),
-        );
-    } else if matches!(placement, PlacementMap::Slots(_) | PlacementMap::Layered(_)) {
-        for node in placement.partition_owners() {
-            match runs.last_mut() {
-                Some(last) if last.owner == *node => last.length += 1,
-                _ => runs.push(SlotRun { owner: *node, length: 1 }),
-            }
-        }
-    }
-    if runs.len() > MAX_SLOT_RUNS { Vec::new() } else { runs }
 }
 
 /// The key transfers in progress between nodes, with their mean rates in bytes per second.

@@ -8,6 +8,7 @@ use crate::system::map::placement_key;
 use crate::view::inspect;
 use crate::{Message, OwnershipMap, Process};
 use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Role};
@@ -16,7 +17,7 @@ use shardlab_placement_view::{
     ring_tokens,
 };
 use shardlab_runtime::client::display::{format_operation, format_outcome};
-use shardlab_runtime::client::{ClientEvent, Invocation, Op, Outcome};
+use shardlab_runtime::client::{ClientEvent, Invocation, Op, OpKind, Outcome};
 use shardlab_runtime::lab::{ClusterView, LabView, TraceEvent};
 use shardlab_runtime::metric::ReplicaLedger;
 use shardlab_runtime::session::Session;
@@ -152,7 +153,11 @@ impl Reader<'_> {
             key: key.text().into(),
             owner: self.ownership.owners(&key).as_slice().first().copied(),
             is_write: !kind.is_read(),
-            text: format_operation(&Op { kind, key, value, expected }),
+            // The answer to a scan states the number of its keys.
+            text: match kind {
+                OpKind::Scan(_) => format!("scan from {}", key.text()),
+                _ => format_operation(&Op { kind, key, value, expected }),
+            },
             answer: outcome.map(answer),
             has_failed: matches!(outcome, Some(Outcome::Unknown | Outcome::Refused)),
             contacts,

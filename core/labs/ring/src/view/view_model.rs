@@ -3,12 +3,10 @@
 //! It is owned and serializable, so that a view never holds a simulated node.
 
 use crate::Process;
-use crate::view::inspect;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::{Duration, NodeId};
-use shardlab_placement::PlacementMap;
 use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
 
@@ -63,16 +61,6 @@ pub fn latest_migration(session: &Session, cluster: usize) -> Option<MigrationVi
         joiners: migration.joiners.clone(),
         age: migration.completed_at.map(|at| session.now().since(at)),
     })
-}
-
-/// The keys at which the cluster's ranges are split; `None` unless it is sharded by range.
-#[must_use]
-pub fn split_points(session: &Session, cluster: usize) -> Option<Vec<String>> {
-    let state = session.cluster_state::<Process>(cluster)?;
-    let cluster_map = inspect::current_cluster_map(session.cluster_nodes(cluster), state)?;
-    let PlacementMap::Range(ranges) = cluster_map.ownership.placement() else { return None };
-    let later_ranges = ranges.partitions().iter().skip(1);
-    Some(later_ranges.map(|range| String::from_utf8_lossy(&range.start).into_owned()).collect())
 }
 
 /// Each cluster's key transfers between nodes over the whole run, as far as it has been simulated.

@@ -165,8 +165,6 @@ pub trait DynProcess: Any + Debug + DynClone {
     fn runs_open_loop(&self) -> bool;
     /// The number of the scenario's statements that the node has queued. The run limits it.
     fn waiting_statements(&self) -> usize;
-    /// Short status labels to draw at the node.
-    fn badges(&self) -> Vec<String>;
 }
 
 dyn_clone::clone_trait_object!(DynProcess);
@@ -222,10 +220,6 @@ impl<L: Lab> DynProcess for Typed<L, L> {
 
     fn waiting_statements(&self) -> usize {
         L::Spec::waiting_statements(&self.0)
-    }
-
-    fn badges(&self) -> Vec<String> {
-        L::Spec::badges(&self.0)
     }
 }
 

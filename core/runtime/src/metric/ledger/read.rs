@@ -229,16 +229,4 @@ impl ReplicaLedger {
             .map(|entry| KeyHolders { key: entry.key.clone(), holders: holders(entry) })
             .collect()
     }
-
-    /// Key counts in `buckets` equal arcs of the hash ring. Deleted keys do not count.
-    #[must_use]
-    pub fn keys_per_arc(&self, buckets: usize) -> Vec<u32> {
-        let mut counts = alloc::vec![0; buckets.max(1)];
-        for entry in self.entries.iter().filter(|entry| !entry.is_tombstone) {
-            // Scales the 64-bit position down to the range of bucket indexes.
-            let index = (u128::from(entry.key.position()) * counts.len() as u128) >> 64;
-            counts[index as usize] += 1;
-        }
-        counts
-    }
 }

@@ -3,7 +3,6 @@
 //! The *stage mode* selects what is shown there: the nodes, a diagram of their messages, the
 //! history of client operations, or the results.
 
-use crate::lab::strip::declares_traffic;
 use leptos::prelude::*;
 
 use super::state::PageState;
@@ -149,7 +148,9 @@ pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
         .watch_text(move |session| player.labs.used_by(session).any(|lab_ui| lab_ui.has_messages));
     // A close-up spells out every value and message, which nobody could read under generated traffic.
     let has_closeup = player.watch_text(move |session| {
-        has_closeup(player.labs, session) && !session.is_endless() && !declares_traffic(session)
+        has_closeup(player.labs, session)
+            && !session.is_endless()
+            && !session.scenario().declares_traffic()
     });
     let has_load = player.watch_text(move |session| has_load_picture(player.labs, session));
     let button = move |role: &'static str, mode: StageMode| {

@@ -6,6 +6,7 @@
 //! For example, if Ann missed Bob's write and Bob missed Cyd's, the arrows lead from Ann through Bob
 //! to Cyd. Bob is then a *pivot*: he has a read-write dependency both coming in and going out.
 
+use crate::graph::{self, Arrow, Vertex};
 use shardlab_layout::palette::hue_color;
 use std::collections::BTreeSet;
 
@@ -22,12 +23,6 @@ use super::statements::MAX_ROWS;
 use super::{cycle, shows_ssi_part, uses_ssi, verdict};
 use crate::schedule::latest_steps;
 
-/// The centers of the vertices, in the units of the drawing's `viewBox`.
-const PAIR: [[f64; 2]; 2] = [[80.0, 85.0], [280.0, 85.0]];
-const TRIANGLE: [[f64; 2]; 3] = [[60.0, 135.0], [180.0, 42.0], [300.0, 135.0]];
-/// The distance from the center of a vertex to the end of an arrow.
-const CLEARANCE: f64 = 32.0;
-
 /// A dependency between the latest transactions of two sessions.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Edge {
@@ -41,21 +36,26 @@ struct Edge {
 
 /// `None` unless there are two or three sessions.
 pub(super) fn graph(player: Player, db: &DatabaseView) -> Option<AnyView> {
-    let corners: &[[f64; 2]] = match db.sessions.len() {
-        2 => &PAIR,
-        3 => &TRIANGLE,
-        _ => return None,
-    };
+    if !(2..=3).contains(&db.sessions.len()) {
+        return None;
+    }
     let edges = edges(db);
     let live = Vec::from_iter(edges.iter().filter(|edge| !edge.is_void).map(|edge| edge.sessions));
     let cycle = cycle::find(&live).unwrap_or_default();
-    let arrows = Vec::from_iter(edges.iter().map(|edge| {
-        let is_in_cycle = cycle.windows(2).any(|pair| pair == edge.sessions);
-        arrow(edge, corners, is_in_cycle)
+    let arrows = Vec::from_iter(edges.iter().map(|edge| Arrow {
+        ends: edge.sessions,
+        label: if edge.is_seen_write { "seen by" } else { "missed" }.to_owned(),
+        is_seen_write: edge.is_seen_write,
+        is_void: edge.is_void,
+        is_in_cycle: cycle.windows(2).any(|pair| pair == edge.sessions),
     }));
     let shows_pivots = shows_ssi_part(player, db, "pivots");
-    let vertices = Vec::from_iter(corners.iter().enumerate().map(|(session, corner)| {
-        vertex(player, db, session, *corner, shows_pivots && is_pivot(&edges, session))
+    let vertices = Vec::from_iter(db.sessions.iter().enumerate().map(|(session, name)| Vertex {
+        name: capitalize(name),
+        session,
+        status: latest_transaction(db, session).map(|index| db.transactions[index].status),
+        is_stressed: highlights_part(player, &format!("session {name}")),
+        is_pivot: shows_pivots && is_pivot(&edges, session),
     }));
     let title = match serial_order(db) {
         _ if !cycle.is_empty() => "A cycle: nobody can be first".into_any(),
@@ -67,7 +67,7 @@ pub(super) fn graph(player: Player, db: &DatabaseView) -> Option<AnyView> {
         view! {
             <div class=class data-evidence=highlights_part(player, "graph")>
                 <b>{title}</b>
-                <svg viewBox="0 0 360 180" aria-hidden="true">{arrows}{vertices}</svg>
+                {graph::draw(&vertices, &arrows)}
             </div>
         }
         .into_any(),
@@ -186,60 +186,4 @@ fn is_pivot(edges: &BTreeSet<Edge>, session: usize) -> bool {
     let missed = || edges.iter().filter(|edge| !edge.is_void && !edge.is_seen_write);
     missed().any(|edge| edge.sessions[0] == session)
         && missed().any(|edge| edge.sessions[1] == session)
-}
-
-/// The arrow is drawn along the x axis and then turned into place. It bends to its left, so that
-/// opposite arrows stay apart.
-fn arrow(edge: &Edge, corners: &[[f64; 2]], is_in_cycle: bool) -> AnyView {
-    let [[from_x, from_y], [to_x, to_y]] = edge.sessions.map(|session| corners[session]);
-    let (dx, dy) = (to_x - from_x, to_y - from_y);
-    let reach = dx.hypot(dy) / 2.0 - CLEARANCE;
-    let (middle_x, middle_y) = (from_x + dx / 2.0, from_y + dy / 2.0);
-    let placement =
-        format!("translate({middle_x} {middle_y}) rotate({:.1})", dy.atan2(dx).to_degrees());
-    let upright = if dx < 0.0 { "translate(0 -29) rotate(180)" } else { "translate(0 -29)" };
-    let Edge { is_seen_write, is_void, .. } = *edge;
-    let label = if is_seen_write { "seen by" } else { "missed" };
-    view! {
-        <g class="txn-edge" class:seen=is_seen_write class:void=is_void class:cyclic=is_in_cycle transform=placement>
-            <path d=format!("M{:.1} -8Q0 -23 {:.1} -10", -reach, reach - 9.0)></path>
-            <polygon points="0,0 -13,-7 -13,7" transform=format!("translate({reach:.1} -8) rotate(14)")></polygon>
-            <text transform=upright>{label}</text>
-        </g>
-    }
-    .into_any()
-}
-
-/// A session's latest transaction, which is filled once it has committed.
-fn vertex(
-    player: Player,
-    db: &DatabaseView,
-    session: usize,
-    [x, y]: [f64; 2],
-    is_pivot: bool,
-) -> AnyView {
-    let class = match latest_transaction(db, session).map(|index| db.transactions[index].status) {
-        None => "txn-vertex absent",
-        Some(TransactionStatus::Open) => "txn-vertex",
-        Some(TransactionStatus::Committed) => "txn-vertex committed",
-        Some(TransactionStatus::Aborted) => "txn-vertex aborted",
-    };
-    let is_stressed = highlights_part(player, &format!("session {}", db.sessions[session]));
-    let badge = is_pivot.then(|| {
-        view! {
-            <g class="txn-pivot">
-                <rect x="-24" y="19" width="48" height="20" rx="10"></rect>
-                <text y="28">"pivot"</text>
-            </g>
-        }
-    });
-    view! {
-        <g class=class style=("--hue", hue_color(session)) transform=format!("translate({x} {y})")>
-            <circle class="txn-halo" class:stressed=is_stressed r="33"></circle>
-            <circle r="27"></circle>
-            <text>{capitalize(&db.sessions[session])}</text>
-            {badge}
-        </g>
-    }
-    .into_any()
 }

@@ -14,7 +14,6 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::ops::RangeInclusive;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_raft::{Body, Entry, RaftEvent, Role, Term};
 use shardlab_runtime::client::display::LatestRequest;
@@ -199,7 +198,7 @@ impl<'t> RecentEvents<'t> {
     pub(super) fn erased_entries(
         &self,
         node: NodeId,
-        indexes: &RangeInclusive<u64>,
+        indexes: &[u64],
         nodes: &NodeTable,
     ) -> BTreeMap<u64, String> {
         let erased =

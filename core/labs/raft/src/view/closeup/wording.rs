@@ -66,6 +66,18 @@ pub(super) fn entry(entry: &Entry<Kv>, nodes: &NodeTable) -> String {
     }
 }
 
+pub(super) fn entry_kind(entry: &Entry<Kv>) -> &'static str {
+    match &entry.data {
+        EntryData::Noop => "no-op",
+        EntryData::Members(_) => "voters",
+        EntryData::Command(batch) => match &batch.ops[..] {
+            [op] if op.kind.is_read() => "read",
+            [_] => "write",
+            _ => "batch",
+        },
+    }
+}
+
 /// `confirms_read` says that the message belongs to the heartbeat round for which a read waits.
 pub(super) fn message(
     message: &Message,

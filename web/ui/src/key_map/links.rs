@@ -1,14 +1,14 @@
 //! Makes the lines of moved data selectable, which opens their network link in the inspector.
 
+use crate::player::session::NodeId;
+use crate::player::{Player, SelectedItem};
+use crate::widgets::keyboard::consume_press;
+use crate::widgets::transient_list::transient_list;
 use leptos::prelude::*;
 use shardlab_layout::picture::scene::{Scene, Stream};
-use shardlab_ui::player::session::NodeId;
-use shardlab_ui::player::{Player, SelectedItem};
-use shardlab_ui::widgets::keyboard::consume_press;
-use shardlab_ui::widgets::transient_list::transient_list;
 use web_sys::{KeyboardEvent, MouseEvent};
 
-pub(crate) fn link_targets(player: Player, scene: Memo<Scene>) -> AnyView {
+pub(super) fn link_targets(player: Player, scene: Memo<Scene>) -> AnyView {
     let streams = move || scene.read().streams.clone();
     transient_list(streams, |stream: &Stream| stream.ends, move |stream| target(player, stream))
 }
@@ -34,7 +34,7 @@ fn target(player: Player, stream: ReadSignal<Stream>) -> AnyView {
     };
     let tooltip = leptos::svg::title().child(move || format!("Data from {}", names().join(" to ")));
     view! {
-        <g class="ring-link" data-role="stream"
+        <g class="key-link" data-role="stream"
             role=move || stream.read().is_flowing.then_some("button")
             tabindex=move || stream.read().is_flowing.then_some("0")
             on:click=on_click on:keydown=on_keydown>
