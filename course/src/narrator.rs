@@ -19,7 +19,7 @@ use crate::cue::{EventPattern, Moment, describe_event};
 use crate::{Beat, Section, figure};
 
 /// The simulated time that one call of [`Narrator::advance`] covers at most.
-const SLICE: Duration = Duration(10_000);
+const SLICE: Duration = Duration::millis(10);
 
 /// The place of one beat in the run.
 #[derive(Clone, Debug, PartialEq)]

@@ -21,26 +21,11 @@ const fn roots() -> [u64; 32] {
     let mut last: u128 = 2 << 62;
     let mut index = 0;
     while index < 32 {
-        last = square_root(last << 62);
+        last = (last << 62).isqrt();
         roots[index] = last as u64;
         index += 1;
     }
     roots
-}
-
-/// The square root, rounded down, by bisection.
-const fn square_root(number: u128) -> u128 {
-    let mut low: u128 = 0;
-    let mut high: u128 = 1 << 64;
-    while low + 1 < high {
-        let middle = (low + high) / 2;
-        if middle * middle <= number {
-            low = middle;
-        } else {
-            high = middle;
-        }
-    }
-    low
 }
 
 /// Base-2 logarithm of an integer in Q32.32 format; 0 for 0.

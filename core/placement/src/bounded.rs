@@ -29,7 +29,7 @@ const SHED_COST: u64 = 8;
 
 /// A hash ring together with the load that has been assigned to each of its nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Bounded {
+pub struct BoundedLoadRing {
     ring: Ring,
     slack_percent: u32,
     /// The number of rows on each member.
@@ -37,7 +37,7 @@ pub struct Bounded {
     skipped_points: u64,
 }
 
-impl Bounded {
+impl BoundedLoadRing {
     /// `slack_percent` is ε: how far a node may exceed the mean load.
     #[must_use]
     pub fn new(vnodes: u32, slack_percent: u32) -> Self {
@@ -86,16 +86,9 @@ impl Bounded {
 
     /// Assigns a key that has a single row. Returns `None` if every node has reached `bound`.
     pub fn assign_key(&mut self, position: u64, bound: u32) -> Option<NodeId> {
-        let points = self.ring.points();
-        let from = self.ring.successor_index(position).min(points.len());
-        for Point { node, .. } in points[from..].iter().chain(&points[..from]) {
-            if let Some(load) = self.loads.get_mut(node).filter(|load| **load < bound) {
-                *load += 1;
-                return Some(*node);
-            }
-            self.skipped_points += 1;
-        }
-        None
+        let node = self.first_fit(position, |_, load| load < bound)?;
+        *self.loads.entry(node).or_default() += 1;
+        Some(node)
     }
 
     /// Assigns one row. The first row of a key reserves capacity for all rows with that key.
@@ -322,7 +315,7 @@ impl<'a> KeyGroups<'a> {
     }
 }
 
-/// The state of an unfinished [`Bounded::rebalance`], which the caller keeps between steps.
+/// The state of an unfinished [`BoundedLoadRing::rebalance`], which the caller keeps between steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RebalanceProgress {
     bound: u32,
@@ -346,7 +339,7 @@ impl RebalanceProgress {
 }
 
 /// These lookups use the plain ring and ignore loads; `assign_row` gives the bounded placement.
-impl Placement for Bounded {
+impl Placement for BoundedLoadRing {
     fn owners(&self, key: HashedKey<'_>, count: usize) -> Owners {
         self.ring.owners(key, count)
     }
@@ -378,7 +371,7 @@ mod tests {
     use alloc::format;
 
     /// Rebalances in small budgeted steps, and checks the result against one unlimited step.
-    fn rebalance(ring: &mut Bounded, keys: &KeySet, assignments: &mut [NodeId]) {
+    fn rebalance(ring: &mut BoundedLoadRing, keys: &KeySet, assignments: &mut [NodeId]) {
         let (mut unbudgeted, mut expected) = (ring.clone(), assignments.to_vec());
         let mut progress = unbudgeted.begin_rebalance(&expected);
         assert!(unbudgeted.rebalance(&mut progress, keys, &mut expected, &mut u64::MAX.clone()));
@@ -393,7 +386,7 @@ mod tests {
     #[test]
     fn loads_are_within_bound_after_assignment_and_rebalancing() {
         for slack_percent in [10, 25, 50, 100] {
-            let mut ring = Bounded::new(/* vnodes */ 1, slack_percent);
+            let mut ring = BoundedLoadRing::new(/* vnodes */ 1, slack_percent);
             for number in 0..50 {
                 let name = format!("n{number}");
                 ring.join(&NodeSpec { node: NodeId(number), name: &name, weight: 100 });
@@ -406,7 +399,7 @@ mod tests {
             let mut assignments: Vec<NodeId> =
                 positions.iter().filter_map(|position| ring.assign_key(*position, bound)).collect();
             assert_eq!(assignments.len(), positions.len());
-            let check = |ring: &Bounded, assignments: &[NodeId]| {
+            let check = |ring: &BoundedLoadRing, assignments: &[NodeId]| {
                 let bound = ring.load_bound(20_000);
                 let mut counts = BTreeMap::new();
                 for node in assignments {
@@ -424,7 +417,7 @@ mod tests {
             rebalance(&mut ring, &keys, &mut assignments);
             check(&ring, &assignments);
         }
-        let mut without_nodes = Bounded::new(1, 25);
+        let mut without_nodes = BoundedLoadRing::new(1, 25);
         assert_eq!(without_nodes.assign_key(/* position */ 5, /* bound */ 1), None);
     }
 }

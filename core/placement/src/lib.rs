@@ -10,7 +10,7 @@
 //! | `Jump` | 1/(N+1), append only | O(log N) | bucket count |
 //! | `Maglev` | slightly more | table read | table |
 //! | `MultiProbe` | 1/(N+1) | k probes | one point per node |
-//! | `Bounded` | slightly more | ring walk | ring and loads |
+//! | `BoundedLoadRing` | slightly more | ring walk | ring and loads |
 //! | `Anchor` | 1/(N+1) | a few hashes | five integers per bucket |
 //! | `Slots` | 1/(N+1), whole slots | table read | table |
 //! | `Range` | by policy | binary search | split points |
@@ -87,7 +87,7 @@ pub mod table;
 mod valkey;
 
 pub use anchor::Anchor;
-pub use bounded::Bounded;
+pub use bounded::BoundedLoadRing;
 pub use directory::Directory;
 pub use jump::Jump;
 pub use layered::{Layered, PartitionLevel};

@@ -13,8 +13,8 @@ use super::preset::PresetRing;
 use super::ring::{HashSpace, Point, shares_ppm};
 use super::strategy::{CHANGE_OVERHEAD, LOOP_OVERHEAD, REHASH_LOOKUP, TABLE_LOOKUP};
 use super::{
-    Anchor, Bounded, Directory, HashedKey, Jump, List, Maglev, ManualRing, Modulo, MultiProbe,
-    NodeSpec, Owners, Placement, Range, Rendezvous, Ring, Skeleton, Slots, Strategy,
+    Anchor, BoundedLoadRing, Directory, HashedKey, Jump, List, Maglev, ManualRing, Modulo,
+    MultiProbe, NodeSpec, Owners, Placement, Range, Rendezvous, Ring, Skeleton, Slots, Strategy,
 };
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -37,7 +37,7 @@ pub enum PlacementMap {
     Maglev(Maglev),
     MultiProbe(MultiProbe),
     /// Consistent hashing with bounded loads.
-    Bounded(Bounded),
+    Bounded(BoundedLoadRing),
     /// AnchorHash.
     Anchor(Anchor),
     /// A fixed number of hash slots, each assigned to a node, as in Redis Cluster.
@@ -68,7 +68,7 @@ impl PlacementMap {
             Strategy::Maglev { size } => Self::Maglev(Maglev::new(*size)),
             Strategy::MultiProbe { probes } => Self::MultiProbe(MultiProbe::new(*probes)),
             Strategy::Bounded { vnodes, slack_percent } => {
-                Self::Bounded(Bounded::new(*vnodes, *slack_percent))
+                Self::Bounded(BoundedLoadRing::new(*vnodes, *slack_percent))
             }
             Strategy::Anchor { capacity } => Self::Anchor(Anchor::new(*capacity)),
             Strategy::Slots { count, slot_hash } => Self::Slots(Slots::new(*count, *slot_hash)),

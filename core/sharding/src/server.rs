@@ -145,7 +145,7 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     /// When the controller was last told that each joining group is ready for shards.
     ready_announced_at: BTreeMap<GroupId, Time>,
     /// The membership entry under which this node last tried to hand over each group and leave it.
-    handover_attempts: BTreeMap<GroupId, raft::Index>,
+    transfer_attempts: BTreeMap<GroupId, raft::Index>,
     /// The progress of the migrations that this node is sending.
     transfers: BTreeMap<MigrationId, source::Transfer<S>>,
     /// Received but unapplied chunks.
@@ -215,7 +215,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             proposed: BTreeMap::new(),
             leaders: BTreeMap::new(),
             ready_announced_at: BTreeMap::new(),
-            handover_attempts: BTreeMap::new(),
+            transfer_attempts: BTreeMap::new(),
             transfers: BTreeMap::new(),
             pending_chunks: BTreeMap::new(),
             migration_control: MigrationControl::default(),

@@ -58,7 +58,7 @@ const FRAME_STATS: &str = "
     const durations = window.frameDurations.slice(from).sort((one, other) => one - other);
     if (durations.length === 0) throw new Error('the page drew no frame');
     const quantile = (fraction) => durations[Math.floor(durations.length * fraction)];
-    const nodes = document.querySelector('[data-role=load-chart]')?.dataset.count
+    const nodes = document.querySelector('[data-role=machines]')?.ariaValueMax
         ?? document.querySelectorAll('[data-role=machine]').length;
     return [durations.length / 6, quantile(0.5), quantile(0.99), durations.at(-1), Number(nodes)];
 ";

@@ -88,7 +88,7 @@ pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let open = "const frame = document.body.appendChild(document.createElement('iframe'));
         Object.assign(frame, { width: 320, height: 256, src: arguments[0] + '#gallery=raft-election&at=1000000' });";
     ctx.window.run(open, &[ctx.address.clone().into()])?;
-    ctx.window.wait_until("['.editor-field', '[data-role=replica]', '[data-role=logs]'].every(it => frames[0].document.querySelector(it))")?;
+    ctx.window.wait_until("['.editor-field', '.board-rows .board-node', '.board-cells'].every(it => frames[0].document.querySelector(it))")?;
     ctx.page_started = true;
     ctx.window.run("frames[0].document.querySelector('#tab-script').click()", &[])?;
     let script = "const page = frames[0].document;
@@ -145,10 +145,11 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
     }
     // Seek to the middle of the timeline, where the log has committed entries.
     window.click_center(".lanes")?;
-    window.find(".log-row .cell.committed")?;
+    window.find(".board-cells > [data-look~=filled]")?;
     // An entry stays uncommitted only for milliseconds, so a copy of a cell stands in for one.
-    let add_uncommitted = "const cell = document.querySelector('.cell.committed');
-        cell.closest('.log-row').appendChild(cell.cloneNode(true)).classList.replace('committed', 'stored');";
+    let add_uncommitted =
+        "const cell = document.querySelector('.board-cells > [data-look~=filled]');
+        cell.parentElement.appendChild(cell.cloneNode(true)).dataset.look = 'value outline';";
     window.run(add_uncommitted, &[])?;
     let force = |value: &str| {
         let features =
@@ -160,10 +161,10 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
     let script = "if (!matchMedia('(forced-colors: active)').matches) return 'nothing is forced';
         const appearance = (selector) => {
             const style = getComputedStyle(document.querySelector(selector));
-            return [style.backgroundColor, style.borderBottomWidth, style.outlineStyle, style.strokeDasharray].join();
+            return [style.backgroundColor, style.borderBottomWidth, style.borderBottomStyle, style.outlineStyle].join();
         };
         const pairs = [['.switch [aria-pressed=true]', '.switch [aria-pressed=false]'],
-            ['.cell.committed rect', '.cell.stored rect']];
+            ['.board-cells > [data-look~=filled]', '.board-cells > [data-look~=outline]']];
         const playhead = getComputedStyle(document.querySelector('.playhead'), '::before').backgroundColor;
         const isInvisible = playhead === getComputedStyle(document.body).backgroundColor;
         return [...pairs.filter(([one, other]) => appearance(one) === appearance(other)), ...(isInvisible ? ['the playhead'] : [])].join('; ');";
@@ -211,7 +212,7 @@ fn check_narrow_layout(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // This scenario compares six placement strategies, and each must get a diagram.
     lab.ctx.open("#gallery=paper-eight-to-nine&view=nodes")?;
     lab.ctx.window.wait_until(
-        "document.querySelectorAll('.stages [data-role=placement]:has(rect, circle)').length === 6",
+        "document.querySelectorAll('.stages [data-role=key-overview]:has(rect, circle)').length === 6",
     )?;
     check_caption_overlap(lab.ctx)
 }
@@ -279,7 +280,7 @@ pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<()
     lab.ctx.window.click("[data-role='lookup-key']")?;
     lab.ctx.window.type_text("k")?;
     // Wait for the key's marker in the diagram.
-    lab.ctx.window.find("[data-role='key-mark']")?;
+    lab.ctx.window.find(".key-owner")?;
     lab.ctx.window.click("[data-role='compare-start']")?;
     // The "Export CSV" button appears with the comparison's results.
     lab.ctx.window.find("[data-role='compare-csv']")?;
@@ -291,7 +292,7 @@ pub(super) fn raft_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), Str
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
     lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
-    lab.ctx.window.click_center("[data-role='replica'][data-node='n2'] .picture-box")?;
+    lab.ctx.window.click_center(".board-rows .board-node[data-node='n2']")?;
     lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
     let LabPage { ctx } = lab;
     audit_both_themes(ctx)

@@ -14,12 +14,12 @@ pub(super) fn causes_and_stops_stale_reads(ctx: &mut TestContext<'_>) -> Result<
             )
         })
     };
-    lab.wait_for_text("[data-role=quorum-rule]", "Last 100 reads: 0 stale")?;
+    lab.wait_for_text("[data-role=board-banner]", "Last 100 reads: 0 stale")?;
     wait_for_ticks(&lab, [false, false, false])?;
 
     step_quorums("ArrowUp")?;
-    lab.wait_for_text("[data-role=quorum-rule]", "1 + 1 ≤ 3")?;
-    lab.wait_for_text("[data-role=quorum-outcome]", "A stale read")?;
+    lab.wait_for_text("[data-role=board-banner]", "1 + 1 ≤ 3")?;
+    lab.wait_for_text("[data-role=board-banner]", "A stale read")?;
     lab.ctx.window.find("[data-mark=violation]")?;
     wait_for_ticks(&lab, [true, false, false])?;
 
@@ -29,7 +29,7 @@ pub(super) fn causes_and_stops_stale_reads(ctx: &mut TestContext<'_>) -> Result<
     // The first tick stays, because the cure does not rewrite the past.
     step_quorums("ArrowDown")?;
     wait_for_ticks(&lab, [true, true, false])?;
-    lab.wait_for_text("[data-role=quorum-rule]", "Last 100 reads: 0 stale")?;
+    lab.wait_for_text("[data-role=board-banner]", "Last 100 reads: 0 stale")?;
     lab.pause()?;
     accessibility::audit_both_themes(ctx)
 }

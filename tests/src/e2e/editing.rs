@@ -91,8 +91,8 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
 /// Scenarios of different labs (kinds of simulated system), each with a selector that matches only
 /// the stage of that scenario. `ids` declares ID generators; the last scenario has no cluster.
 const LAB_SCENARIOS: [(&str, &str); 5] = [
-    ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='ring'] [data-role='machine']"),
-    ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab [data-role='replica']"),
+    ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab [data-role='key-overview'] [data-role='machine']"),
+    ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab .board-rows .board-node"),
     // The page has a different layout for `place`, which assigns keys without simulating machines.
     (
         "end 2s\nplace a: jump, 4 nodes\nload 100 keys \"k:{n}\"\n",
@@ -127,7 +127,7 @@ pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), Str
     lab.set_text(LAB_SCENARIOS[4].0)?;
     lab.ctx.window.click("[data-role='stage-empty'] button:nth-of-type(4)")?;
     lab.wait_for_scenario_text("raft 5 nodes")?;
-    lab.ctx.window.find(".lab [data-role='replica']").map(drop)
+    lab.ctx.window.find(".lab .board-rows .board-node").map(drop)
 }
 
 pub(super) fn forks_and_compares_branches(ctx: &mut TestContext<'_>) -> Result<(), String> {

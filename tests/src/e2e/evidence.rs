@@ -29,8 +29,8 @@ pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Resul
 
     let lab = open_at_end(ctx, "raft/raft-bug-stale-append")?;
     lab.wait_for_text(".claims", "n3 truncates its log")?;
-    lab.ctx.window.find("[data-node=n3][data-evidence]")?;
-    lab.ctx.window.find("[data-log=n3] [data-evidence]")?;
+    lab.ctx.window.find("[data-card=n3][data-evidence]")?;
+    lab.ctx.window.find("[data-card=n3] .board-cells [data-evidence]")?;
 
     lab.wait_for_text("[data-role=key-events]", "n1 becomes leader in term 2")?;
     lab.ctx.window.click("[data-role=key-events] button")?;
@@ -63,7 +63,7 @@ pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Resul
 pub(super) fn holds_shares_and_leaves_a_moment(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = open_at_end(ctx, "raft/raft-log-repair")?;
     ensure(lab.time_micros()? == 2_500_000, "the page does not hold the partition")?;
-    lab.ctx.window.find("[data-log=n1]:has(.differs) [data-evidence]")?;
+    lab.ctx.window.find("[data-card=n1]:has([data-look~=differs]) [data-evidence]")?;
 
     lab.ctx.window.run(export::CAPTURE_DOWNLOADS, &[])?;
     lab.ctx.window.click("[data-role=share]")?;

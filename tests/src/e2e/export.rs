@@ -61,20 +61,21 @@ pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let args = ["Image as SVG".into(), "shardlab.svg".into(), min_bytes.into()];
     lab.ctx.window.run_async(CLICK_EXPORT, &args)?;
     // The SVG must parse and contain every log cell, the machines' names, the scenario's title
-    // ("Five agree") with the time, and the labels that explain the cells.
+    // ("Five agree") and the legend that explains the cells.
     // A parsed document inherits the page's Content-Security-Policy, which would report its styles.
-    let script = "const markup = (await window.lastBlob.text()).replaceAll(' style=', ' data-style=');
+    let script =
+        "const markup = (await window.lastBlob.text()).replaceAll(' style=', ' data-style=');
         const picture = new DOMParser().parseFromString(markup, 'image/svg+xml');
-        const cellCount = root => root.querySelectorAll('[data-log] [data-index] rect').length;
-        const labels = [...picture.querySelectorAll('text')].map(text => text.textContent);
+        const cellCount = root => root.querySelectorAll('.board-cells > [role=button]').length;
+        const text = picture.documentElement.textContent;
         return [picture.querySelector('parsererror') === null,
             cellCount(picture) === cellCount(document) && cellCount(picture) > 4,
-            ['n1', 'n5'].every(name => labels.includes(name)),
-            labels.some(label => label.startsWith('Five agree') && label.includes(', at ')),
-            ['term ', 'committed up to '].every(start => labels.some(label => label.startsWith(start)))]";
+            ['n1', 'n5'].every(name => text.includes(name)),
+            text.includes('Five agree'),
+            ['term ', 'committed'].every(label => text.includes(label))]";
     let drawn = lab.ctx.window.run_async(script, &[])?;
     ensure(
         drawn == serde_json::json!([true, true, true, true, true]),
-        format!("logs, title, time or labels are not drawn: {drawn}"),
+        format!("logs, title or labels are not drawn: {drawn}"),
     )
 }

@@ -3,8 +3,8 @@
 use super::lab::LabPage;
 use super::{TestContext, accessibility, ensure};
 
-const LEADER: &str = "[data-role=replica][data-state=leader] .picture-box";
-const MAJORITY: &str = "[data-role=majority]";
+const LEADER: &str = ".board-rows .board-node[data-state=leader]";
+const BANNER: &str = "[data-role=board-banner]";
 
 /// Opens a playground from the chooser, and lets it run until its leaders are elected.
 pub(super) fn open_playground<'a, 'b>(
@@ -45,13 +45,13 @@ pub(super) fn shows_why_an_isolated_leader_cannot_commit(
     window.click("[data-role=fault-partition]")?;
     window.click_center(LEADER)?;
     window.click("[data-role=cut-with-clients]:enabled")?;
-    window.find(".partition-wall")?;
-    lab.wait_for_text(MAJORITY, "is on 1 of 3 machines; it needs 2")?;
-    lab.wait_for_text("[data-role=client-trouble]", "retries")?;
-    lab.wait_for_text("[data-role=client-trouble]", "timed out")?;
-    window.find(".log-row .cell.differs")?;
+    window.find(".board-partition")?;
+    lab.wait_for_text(BANNER, "is on 1 of 3 machines; it needs 2")?;
+    lab.wait_for_text(".board-clients", "retries")?;
+    lab.wait_for_text(".board-clients", "timed out")?;
+    window.find(".board-cells > [data-look~=differs]")?;
     window.click("[data-role=fault-heal]:enabled")?;
-    window.wait_until("!document.querySelector('.log-row .cell.differs')")?;
+    window.wait_until("!document.querySelector('.board-cells > [data-look~=differs]')")?;
     lab.pause()?;
     window.click("[data-role=fault-partition]")?;
     accessibility::audit_both_themes(ctx)
@@ -79,14 +79,14 @@ pub(super) fn heals_by_keyboard_and_undoes_in_one_step(
         window.wait_until("!document.querySelector('[data-role=fault-picker]')")?;
     }
     let wait_for_both_faults = || {
-        window.find("[data-role=replica][data-node=n1][data-state=crashed]")?;
-        lab.wait_for_text("[data-role=replica][data-node=n2]", "slow 20×")
+        window.find(".board-rows .board-node[data-node=n1][data-state=crashed]")?;
+        lab.wait_for_text(".board-rows .board-node[data-node=n2]", "slow 20×")
     };
     wait_for_both_faults()?;
-    ensure(window.find_all(".partition-wall")?.is_empty(), "a cancelled tool has acted")?;
+    ensure(window.find_all(".board-partition")?.is_empty(), "a cancelled tool has acted")?;
     window.key("h")?;
     window.find("[data-role=fault-heal]:disabled")?;
-    window.find("[data-role=replica][data-node=n1]:not([data-state=crashed])")?;
+    window.find(".board-rows .board-node[data-node=n1]:not([data-state=crashed])")?;
     window.click("[data-role=undo]")?;
     wait_for_both_faults()
 }

@@ -45,9 +45,9 @@ pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), S
     ctx.window.run("document.querySelector('.card').scrollIntoView({ block: 'center' })", &[])?;
     // Wait for the card's preview to load: this is the value measured for an `expect` line.
     ctx.window.find(".card .card-measured strong")?;
-    // A ring's arcs get their width from inline styles, which must survive the Content-Security-Policy.
+    // A ring's arcs get their color from inline styles, which must survive the Content-Security-Policy.
     ctx.window.wait_until(
-        "parseFloat(getComputedStyle(document.querySelector('.card circle.arc') ?? document.body).strokeWidth) > 2",
+        "getComputedStyle(document.querySelector('.card .key-diagram [data-kind=area]') ?? document.body).getPropertyValue('--hue') !== ''",
     )?;
     ctx.window.click(".card-link")?;
     LabPage { ctx }.wait_until_open()?;

@@ -7,10 +7,10 @@ pub(super) fn draws_each_mechanism(ctx: &mut TestContext<'_>) -> Result<(), Stri
         ("transfers 3 shards\nat 100ms pay 30 from 1 to 2", "sequence", "vote YES"),
         (
             "quorum 3 nodes\nload 2 keys\ntraffic c: 50/s, 50% get 50% put",
-            "quorum-outcome",
+            "board-banner",
             "The sets overlap",
         ),
-        ("modulo 4 nodes\nload 100 keys", "ring", "mod 4"),
+        ("modulo 4 nodes\nload 100 keys", "key-overview", "mod 4"),
         ("engine a: btree, 1000 keys", "engine-drawing", "Root"),
     ] {
         let lab = lab::open(ctx, &format!("{scenario}\nend 1s\n"))?;

@@ -12,7 +12,7 @@ use crate::static_server::{GO_OFFLINE, GO_ONLINE};
 const DOWNLOAD: &str = "[data-role=download]";
 const RETRY: &str = "[data-role=retry-download]";
 const RAFT_EXAMPLE: &str = "#gallery=raft-election";
-const RAFT_PICTURE: &str = "#stage [data-role=majority]";
+const RAFT_PICTURE: &str = "#stage [data-role=board-banner]";
 
 /// The names of the parts whose own files the page has requested, sorted.
 const LOADED_PARTS: &str = r"return performance.getEntriesByType('resource')

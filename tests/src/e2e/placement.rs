@@ -41,20 +41,23 @@ every    100ms from 1s until 5s weight n1 2
 
 pub(super) fn tools_add_and_remove_nodes(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
-    lab.ctx.window.find("[data-role='placement-node'][data-node='a.n4']")?;
-    let drawn = lab.ctx.window.find_all("[data-role='placement']")?.len();
+    lab.ctx.window.find("[data-role=machine][data-node='a.n4']")?;
+    let drawn = lab.ctx.window.find_all("[data-role=key-overview]")?.len();
     ensure(drawn == 4, format!("expected 4 placement diagrams, found {drawn}"))?;
     lab.ctx.window.click("[data-role='fault-add']")?;
     lab.wait_for_scenario_text("join n5\n")?;
     lab.wait_for("n5 everywhere", |lab| {
-        Ok(lab.ctx.window.find_all("[data-role='placement-node'][data-node$='.n5']")?.len() == 4)
+        Ok(lab.ctx.window.find_all("[data-role=machine][data-node$='.n5']")?.len() == 4)
     })?;
     // Pointing at a node of one placement removes it from all.
     lab.ctx.window.click("[data-role='fault-remove']")?;
-    lab.ctx.window.click("[data-role='placement-node'][data-node='d.n2'] .placement-bar")?;
+    lab.ctx.window.click_center("[data-role='machine'][data-node='d.n2'] .picture-box")?;
     lab.wait_for_scenario_text("leave n2")?;
-    lab.wait_for("n2 to be gone", |lab| {
-        Ok(lab.ctx.window.find_all("[data-role='placement-node'][data-node$='.n2']")?.is_empty())
+    lab.wait_for("n2 to have no keys", |lab| {
+        let script =
+            "return [...document.querySelectorAll(`[data-role=machine][data-node$='.n2']`)]
+            .every(machine => machine.getAttribute('aria-label').includes('left'))";
+        Ok(lab.ctx.window.run(script, &[])? == true)
     })
 }
 
@@ -62,15 +65,15 @@ pub(super) fn cards_show_a_join_and_take_a_weight(ctx: &mut TestContext<'_>) -> 
     let lab = lab::open(ctx, "place ring, 4 nodes, 16 vnodes\nload 1000 keys\nend never\n")?;
     let window = lab.ctx.window;
     let card_says = |name: &str, words: &str| {
-        let card = format!("document.querySelector('.placement-cards [data-node={name}]')");
+        let card = format!("document.querySelector('[data-role=machine][data-node={name}]')");
         window.wait_until(&format!("{card}?.textContent.includes('{words}')"))
     };
     card_says("n1", "keys")?;
     window.click("[data-role='fault-add']")?;
     card_says("n5", "joined")?;
-    card_says("n1", "to n5")?;
+    card_says("n1", "sent ")?;
     window.click("[data-role='fault-weight']")?;
-    window.click_center(".placement-cards [data-node='n2'] .picture-box")?;
+    window.click_center("[data-role=machine][data-node='n2'] .picture-box")?;
     card_says("n2", "weight 2")
 }
 
@@ -103,7 +106,7 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
         return Ok(());
     }
     let lab = lab::open(ctx, "seed 7\nplace a: ring, 6 nodes, 20 vnodes\nload 500 keys\n")?;
-    let ring = "[data-role='placement-background']";
+    let ring = "[data-role='ring']";
     lab.ctx.window.find(ring)?;
     let measure = |selector: &str| -> Result<[f64; 3], String> {
         let found = lab.ctx.window.run(MEASURE_ELEMENT, &[selector.into()])?;
@@ -201,9 +204,9 @@ pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.wait_for("the key's owners", |lab| {
         Ok(lab.ctx.window.find_all("[data-role='lookup-result']")?.len() == 9)
     })?;
-    // `key-mark` highlights the key in a diagram, and cluster 0 is placement `a`.
+    // Cluster 0 is placement `a`.
     let owners_match = "const owner = document.querySelector(`[data-role=lookup-result][data-strategy=a]`).dataset.owner;
-        return !!owner && document.querySelector('[data-cluster=\"0\"] [data-role=key-mark]')?.dataset.owner === owner";
+        return !!owner && document.querySelector('[data-cluster=\"0\"][data-owner]')?.dataset.owner === owner";
     lab.wait_for("the same owner on the stage", |lab| {
         Ok(lab.ctx.window.run(owners_match, &[])? == true)
     })
@@ -234,7 +237,7 @@ pub(super) fn imports_and_caches_key_file(ctx: &mut TestContext<'_>) -> Result<(
     let is_cached = lab.ctx.window.run_async(HAS_CACHED_FILE, &[])? == true;
     ensure(is_cached, "the imported file is not in Cache Storage after a reload")?;
     let shows_keys =
-        "return document.querySelector('[data-role=placement]')?.textContent.includes('3 keys')";
+        "return document.querySelector('[data-role=key-overview]')?.textContent.includes('3 keys')";
     lab.wait_for("the cached file", |lab| Ok(lab.ctx.window.run(shows_keys, &[])? == true))
 }
 
@@ -307,7 +310,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.ctx.window.run("document.querySelector('[data-role=fault-add]').focus()", &[])?;
     lab.ctx.window.key("Enter")?;
     lab.wait_for_scenario_text("join n5\n")?;
-    let node = "document.querySelector(\"[data-role=placement-node][data-node='a.n3']\").focus()";
+    let node = "document.querySelector(\"[data-role=machine][data-node='a.n3']\").focus()";
     lab.ctx.window.run(node, &[])?;
     lab.ctx.window.key("Enter")?;
     lab.ctx.window.find("[data-role='placement-node-panel'][data-node='a.n3']")?;
@@ -315,10 +318,8 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.ctx.window.key("ArrowRight")?;
     lab.wait_for_scenario_text("weight n3 1.25")?;
     // This control steps through the keys; its ARIA value describes the current one.
-    lab.ctx
-        .window
-        .run("document.querySelector('[data-role=placement-key-navigation]').focus()", &[])?;
-    let script = "return document.querySelector('[data-role=placement-key-navigation]').getAttribute('aria-valuetext')";
+    lab.ctx.window.run("document.querySelector('[data-role=key-navigation]').focus()", &[])?;
+    let script = "return document.querySelector('[data-role=key-navigation]').getAttribute('aria-valuetext')";
     let value_text = |lab: &lab::LabPage<'_, '_>| {
         lab.ctx.window.run(script, &[]).map(|content| content.to_string())
     };
@@ -330,7 +331,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.ctx.window.key("ArrowRight")?;
     lab.wait_for("the next key", |lab| Ok(value_text(lab)? != first))?;
     // The current key is also marked in the first placement's diagram.
-    lab.ctx.window.find("[data-cluster='0'] [data-role='key-mark']").map(drop)
+    lab.ctx.window.find("[data-cluster='0'] .key-owner").map(drop)
 }
 
 pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {

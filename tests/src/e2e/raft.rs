@@ -23,13 +23,13 @@ expect   elections < 9
 ";
 
 fn leader(lab: &LabPage<'_, '_>) -> Result<String, String> {
-    let script = "return document.querySelector('.lab [data-role=replica][data-state=leader]')?.dataset.node";
+    let script = "return document.querySelector('.lab .board-rows .board-node[data-state=leader]')?.dataset.node";
     let name = lab.ctx.window.run(script, &[])?;
     Ok(name.as_str().unwrap_or_default().to_owned())
 }
 
 fn select_replica(lab: &LabPage<'_, '_>, node: &str) -> Result<(), String> {
-    let card = format!(".lab [data-role='replica'][data-node='{node}'] .picture-box");
+    let card = format!(".lab .board-rows .board-node[data-node='{node}']");
     lab.ctx.window.click_center(&card)?;
     lab.ctx.window.find(&format!("[data-role='node-panel'][data-node='{node}']")).map(drop)
 }
@@ -92,25 +92,19 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     // A digit selects the node with that number.
     lab.ctx.window.key("2")?;
     lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
-    // The logs have a row per node and a column per index. Only one cell is tabbable.
-    lab.ctx
-        .window
-        .run("document.querySelector('[data-role=logs] [tabindex=\"0\"]').focus()", &[])?;
-    let focused_cell = "const cell = document.activeElement; return [cell.closest('[data-log]')?.dataset.log, cell.dataset.index]";
-    let start = lab.ctx.window.run(focused_cell, &[])?;
-    lab.ctx.window.key("ArrowDown")?;
-    lab.ctx.window.key("ArrowLeft")?;
-    let end = lab.ctx.window.run(focused_cell, &[])?;
-    let index = |position: &serde_json::Value| {
-        position[1].as_str().and_then(|index| index.parse::<u64>().ok())
-    };
+    // The logs have a row per node and a column per index. The arrow keys lead there from a node.
+    lab.ctx.window.run("document.querySelector('.board-rows .board-node').focus()", &[])?;
+    for key in ["ArrowRight", "ArrowRight", "ArrowDown", "ArrowLeft"] {
+        lab.ctx.window.key(key)?;
+    }
+    let script = "const cell = document.activeElement;
+        return `${cell.closest('[data-card]').dataset.card}: ${cell.getAttribute('aria-label')}`";
+    let focused = lab.ctx.window.run(script, &[])?;
+    let focused = focused.as_str().unwrap_or_default();
     ensure(
-        start[0] != end[0] && index(&end).map(|index| index + 1) == index(&start),
-        format!("the arrows lead from {start} to {end}"),
+        focused.starts_with("n2: Entry 1:") && focused.contains("term"),
+        format!("the arrows lead to {focused}"),
     )?;
-    let names_term =
-        "return document.activeElement.querySelector('title').textContent.includes('term')";
-    ensure(lab.ctx.window.run(names_term, &[])? == true, "the cell description has no term")?;
     lab.ctx.window.key("Enter")?;
     lab.ctx.window.find("[data-role='entry-panel']")?;
     lab.wait_for("the entry's commit history", |lab| {
@@ -122,7 +116,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
     // A click also selects a cell.
     lab.ctx.window.key("2")?;
     lab.ctx.window.find("[data-role='node-panel'][data-node='n2']")?;
-    lab.ctx.window.click_center("[data-role=logs] [data-index] rect")?;
+    lab.ctx.window.click_center(".board-cells > [role=button]")?;
     lab.ctx.window.find("[data-role='entry-panel']").map(drop)
 }
 
@@ -157,7 +151,7 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.ctx.window.click("[data-role='fault-add']")?;
     lab.pause()?;
     lab.wait_for_scenario_text("join n6")?;
-    lab.ctx.window.find("[data-role='replica'][data-node='n6']")?;
+    lab.ctx.window.find(".board-rows .board-node[data-node='n6']")?;
     // Seek to before the last caption.
     lab.ctx.window.click_center(".lanes")?;
     lab.wait_for("the middle of the run", |lab| {

@@ -130,7 +130,7 @@ async fn focus_survives_playback() {
         (RING, "[data-role=play]"),
         (RING, "[data-role=machine][data-node=n1]"),
         (RING, "[data-role=node-panel] [data-role=pause]"),
-        (RAFT, "[data-role=replica][data-node=n1]"),
+        (RAFT, ".board-rows .board-node[data-node=n1]"),
         // A technical term that has its definition as a tooltip.
         (RAFT, "dfn.term"),
         (SHARDS, "[data-shard=s0]"),

@@ -144,9 +144,9 @@ async fn ids() {
 }
 
 async fn placement() {
-    expect_count("[data-role=placement-node]", 40).await;
+    expect_count("[data-role=machine]", 40).await;
     click("[data-role=fault-add]").await;
-    page::find("[data-role=placement-node][data-node='many.n21']").await;
+    page::find("[data-role=machine][data-node='many.n21']").await;
 }
 
 /// The tests' page has no link to CodeMirror, so this uses the text area that stands in for it.
@@ -170,11 +170,11 @@ async fn quorum() {
 }
 
 async fn raft() {
-    expect_count("[data-role=replica]", 5).await;
-    page::find("[data-role=logs]").await;
+    expect_count(".board-rows .board-node", 5).await;
+    page::find(".board-cells").await;
     // Add a node to the Raft group.
     click("[data-role=fault-add]").await;
-    expect_count("[data-role=replica]", 6).await;
+    expect_count(".board-rows .board-node", 6).await;
 }
 
 async fn ring() {

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
 use shardlab_placement::slots::SlotHash;
-use shardlab_placement::{Bounded, HashedKey, NodeSpec, Placement, PlacementMap, Strategy};
+use shardlab_placement::{BoundedLoadRing, HashedKey, NodeSpec, Placement, PlacementMap, Strategy};
 
 const KEYS: u64 = 200_000;
 
@@ -147,7 +147,7 @@ fn strategies_match_theoretical_predictions() {
     // Bounded loads cap each node at (1 + slack) times the mean. With one vnode per node, the ring
     // is uneven enough that some node reaches the cap.
     for (slack_percent, theory) in [(10, 1.1), (25, 1.25), (50, 1.5), (100, 2.0)] {
-        let mut ring = Bounded::new(/* vnodes */ 1, slack_percent);
+        let mut ring = BoundedLoadRing::new(/* vnodes */ 1, slack_percent);
         for node in 0..100 {
             let name = format!("n{node}");
             ring.join(&NodeSpec { node: NodeId(node), name: &name, weight: 100 });

@@ -120,8 +120,8 @@ impl RetransmissionPolicy {
         }
     }
 
-    /// Records the round trip of a request that was sent only once. After a retransmission, nobody
-    /// knows which copy was answered (Karn and Partridge, 1987).
+    /// Records a round trip. After a retransmission, nobody knows which copy was answered (Karn and
+    /// Partridge, 1987), so the caller must either skip the sample or measure from the first copy.
     pub fn on_round_trip(&mut self, peer: NodeId, Duration(sample): Duration) {
         let measured = &mut self.peers.entry(peer).or_default().round_trip;
         let first = RoundTrip { mean: sample, deviation: sample / 4 };

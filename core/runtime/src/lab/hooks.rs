@@ -43,7 +43,7 @@ pub struct ParsedCluster<S> {
     pub common: CommonConfig,
 }
 
-/// One way in which a scenario uses a cluster with the spec `S`. An objection to it is an error,
+/// One way in which a scenario uses a cluster with the spec `S`. An usage_warning to it is an error,
 /// unless the variant says otherwise.
 pub enum ClusterUsage<'a, S: Setup> {
     /// The cluster is declared after these others of its lab, with which it may share a limit.
@@ -58,7 +58,7 @@ pub enum ClusterUsage<'a, S: Setup> {
     Sequence { command: &'a S::Command, earlier: Box<dyn Iterator<Item = &'a S::Command> + 'a> },
     /// A client's operation asks for this mode.
     Mode(S::Mode),
-    /// The clocks drift, in a scenario whose operations ask for `modes`. An objection is a warning.
+    /// The clocks drift, in a scenario whose operations ask for `modes`. An usage_warning is a warning.
     Drift { drift: DriftRange, modes: &'a [S::Mode] },
 }
 
@@ -80,7 +80,7 @@ pub trait ClusterSyntax: Setup {
 
     /// The reason why this cluster cannot be used in the given way, if any. The parser asks before
     /// the run, and reports the answer at the line that is responsible.
-    fn objection(&self, _usage: ClusterUsage<'_, Self>) -> Option<String> {
+    fn usage_warning(&self, _usage: ClusterUsage<'_, Self>) -> Option<String> {
         None
     }
 }

@@ -170,7 +170,7 @@ mod tests {
             let actual = sparse.quantile(500).0;
             assert!((micros..=micros + micros / 32).contains(&actual), "{micros}: {actual}");
         }
-        assert_eq!(histogram.mean(), Duration(50_000));
+        assert_eq!(histogram.mean(), Duration::millis(50));
         assert_eq!(Histogram::default().quantile(990), Duration::ZERO);
         let mut extreme = Histogram::default();
         extreme.add(Duration(u64::MAX / 2));

@@ -304,6 +304,13 @@ impl Session {
         self.lab_views().nth(position_in_lab)
     }
 
+    /// The message of lab `L` that event `send_seq` sent, while it is in flight.
+    #[must_use]
+    pub fn message_in_flight<L: Lab>(&self, send_seq: u32) -> Option<&L::Message> {
+        let mut in_flight = self.playback_run().world.in_flight();
+        in_flight.find(|envelope| envelope.send_seq == send_seq)?.message.get::<L>()
+    }
+
     fn views_of<'s, L: Lab>(&'s self, run: &'s Run) -> impl Iterator<Item = LabView<'s, L>> {
         let Run { world, nodes, metrics, .. } = run;
         self.clusters_of::<L>().into_iter().filter_map(move |index| {

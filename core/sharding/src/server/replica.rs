@@ -89,7 +89,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                     let request = self.next_membership_step(group, replica, desired, ctx);
                     if matches!(request, RaftRequest::TransferLeadership(_)) {
                         let index = replica.node().membership_index();
-                        self.handover_attempts.insert(group, index);
+                        self.transfer_attempts.insert(group, index);
                     }
                     self.queue_raft_request(group, request);
                 }
@@ -125,8 +125,8 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         let candidates = desired.iter().copied().filter(|node| raft.is_caught_up(*node, ctx.now));
         // A successor that reaches only this node looks healthy, but loses every election. Each
         // further attempt would interrupt the group again.
-        let is_first_attempt = self.handover_attempts.get(&group) != Some(&raft.membership_index());
-        let candidate = candidates.max_by_key(is_replacement).filter(|_| is_first_attempt);
+        let is_first_attempt = self.transfer_attempts.get(&group) != Some(&raft.membership_index());
+        let candidate = if is_first_attempt { candidates.max_by_key(is_replacement) } else { None };
         match raft.transferee().or(candidate) {
             Some(successor) => RaftRequest::TransferLeadership(successor),
             // An election is better than a move that never ends.

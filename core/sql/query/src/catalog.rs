@@ -133,9 +133,8 @@ pub struct Column {
     pub default: StoredExpr,
     /// The default as it was written, so that a statement can bind it again for each row.
     pub default_source: Option<Rc<Expr>>,
-    /// Whether the default differs in each row, like `nextval()` or `gen_random_uuid()`. This is
-    /// broader than SQL's identity columns, which also have `identity` set.
-    pub is_identity: bool,
+    /// Whether the default differs in each row, like `nextval()` or `gen_random_uuid()`.
+    pub has_volatile_default: bool,
     /// GENERATED ... AS IDENTITY.
     pub identity: Option<Identity>,
     /// The expression of a stored generated column.
@@ -153,7 +152,7 @@ impl Column {
             not_null: false,
             default: StoredExpr::constant(Value::Null),
             default_source: None,
-            is_identity: false,
+            has_volatile_default: false,
             identity: None,
             generated: None,
         }
@@ -163,7 +162,7 @@ impl Column {
     pub fn default_value(&self, settings: &Settings, memory: &MemoryBudget) -> SqlResult<Value> {
         match &*self.default.resolve(settings)? {
             PhysicalExpr::Literal(value) => Ok(value.clone()),
-            _ if self.is_identity => Ok(Value::Null),
+            _ if self.has_volatile_default => Ok(Value::Null),
             expr => evaluate_constant(expr, settings.dialect, memory),
         }
     }

@@ -331,6 +331,10 @@ impl Job {
         }
         for (shard, response) in self.awaited_shards.drain(..).zip(&responses.shards) {
             match response {
+                // A query decides for itself whether it needs the rows of a stage that has failed.
+                ShardResponse::Failed(error)
+                    if error.state.is_caused_by_data()
+                        && matches!(self.state, JobState::Read(..)) => {}
                 ShardResponse::Failed(error) => {
                     // A shard never executes a command that it has rejected, so it has not
                     // committed.

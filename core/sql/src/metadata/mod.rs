@@ -269,10 +269,10 @@ impl MetadataService {
             }
             Request::WaitFor { txn, blockers } => self.wait_for(*txn, blockers).map(done),
             Request::UpdateSequence(sequence, update) => self.update_sequence(sequence, *update),
-            Request::Allocate { table, min_end, count } => {
+            Request::Allocate { table, min_start, count } => {
                 let next = self.durable_mut().row_ids.entry(*table).or_insert(1);
                 let start = *next;
-                *next = start.max(*min_end).saturating_add(*count);
+                *next = start.max(*min_start).saturating_add(*count);
                 Ok(Response::Block(start..*next))
             }
             Request::RegisterPrepared { name, txn } => self.register_prepared(name, txn).map(done),

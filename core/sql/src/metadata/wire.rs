@@ -45,11 +45,11 @@ pub enum MetadataRequest {
         blockers: Vec<TxnId>,
     },
     UpdateSequence(Rc<Sequence>, SequenceUpdate),
-    /// Reserves a block of row IDs that reaches at least `count` values beyond `min_end`.
+    /// Reserves a block of row IDs that reaches at least `count` values beyond `min_start`.
     Allocate {
         /// Identifies the table by its `Table::created_at`.
         table: Timestamp,
-        min_end: i64,
+        min_start: i64,
         count: i64,
     },
     /// Stores a transaction under the name that PREPARE TRANSACTION gave it.

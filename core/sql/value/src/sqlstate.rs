@@ -97,6 +97,12 @@ pub enum SqlState {
 }
 
 impl SqlState {
+    /// Whether evaluating an expression on particular data caused the error, as in `1 / 0`.
+    #[must_use]
+    pub fn is_caused_by_data(self) -> bool {
+        self == Self::CardinalityViolation || self.code().starts_with("22")
+    }
+
     /// The five-character code, such as `40001`.
     #[must_use]
     pub const fn code(self) -> &'static str {

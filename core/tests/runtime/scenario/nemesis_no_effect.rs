@@ -81,3 +81,13 @@ fn ineffective_faults_expand_to_nothing() {
         }
     }
 }
+
+#[test]
+fn recovery_that_would_undo_a_statement_is_reported() {
+    let warnings = |node: &str| {
+        let text =
+            format!("raft 3 nodes\nat 1s disk {node} size 1MB\nnemesis full, until 9s\nend 20s\n");
+        parse(LABS, &text).diagnostics.len()
+    };
+    assert_eq!([warnings("n1"), warnings("leader")], [0, 1]);
+}

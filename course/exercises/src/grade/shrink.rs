@@ -27,7 +27,7 @@ use crate::Exercise;
 const MAX_ATTEMPTS: u32 = 30;
 
 /// How long a run continues after the failure, so that the reference has time to fail as well.
-const TIME_AFTER_FAILURE: Duration = Duration(100_000);
+const TIME_AFTER_FAILURE: Duration = Duration::millis(100);
 
 /// Whether a smaller scenario could make the failure clearer. A bound on a metric is meaningful
 /// only in the scenario for which it was chosen.

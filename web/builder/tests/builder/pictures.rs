@@ -54,8 +54,7 @@ fn check_picture(mut session: Session) {
     } else if let Some(generators) = ids::view::view_model::generators(session, 0) {
         assert_eq!(generators.collisions > 0, violates(session, "unique"), "{text}");
     } else if !raft::view::view_model::replicas(session).is_empty() {
-        let group =
-            raft::view::closeup::group(session, 0, &(1..=1), raft::view::closeup::Topic::Log);
+        let group = raft::view::closeup::group(session, 0, &[1], raft::view::closeup::Topic::Log);
         assert_eq!(group.has_lost_write, has_lost_write(), "{text}");
         let shows_stale_read = group.requests.values().any(|request| request.is_stale);
         assert!(!shows_stale_read || violates(session, "fresh"), "{text}");

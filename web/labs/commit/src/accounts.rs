@@ -63,8 +63,13 @@ fn recent_transfers(bank: Bank) -> AnyView {
             bank.player.pause();
         };
         let label = move || {
-            let TransferView { name, description, summary, .. } = listed.get().transfer;
-            format!("{name}: {}, {}", payment(&description), readable(&summary))
+            let transfer = listed.get().transfer;
+            format!(
+                "{}: {}, {}",
+                transfer.name,
+                payment(&transfer.payment),
+                readable(&transfer.summary)
+            )
         };
         view! {
             <li>

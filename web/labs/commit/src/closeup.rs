@@ -34,7 +34,7 @@ use shardlab_ui::player::{Player, Target};
 
 use crate::bank_view;
 use crate::transfer::{MAX_QUIET_TRANSFERS, watch_shown};
-use crate::wording::{AccountNames, payment};
+use crate::wording::AccountNames;
 
 /// The reactive state that the parts of the close-up share.
 #[derive(Clone, Copy)]
@@ -162,9 +162,7 @@ fn heading(Scene { player, transfer, names, observer, .. }: Scene) -> AnyView {
         return view! { <p class="bank-heading"><b>{title}</b></p> }.into_any();
     }
     let transfer = transfer.get();
-    let subject = transfer.as_ref().map(|TransferView { description, .. }| {
-        names.read().payment(description).unwrap_or_else(|| payment(description))
-    });
+    let subject = transfer.as_ref().map(|transfer| names.read().payment(&transfer.payment));
     let outcome = transfer.map(|transfer| match transfer.status {
         TransferStatus::InFlight => "the client is waiting".to_owned(),
         _ => readable(&transfer.summary),

@@ -47,7 +47,7 @@ fn heading(Bank { player, view: state, chosen_transfer, transfer, .. }: Bank) ->
     let is_highlighted =
         move || highlighted.get().is_some_and(|name| chosen_transfer.get() == Some(name));
     let subject = move || match transfer.get() {
-        Some(transfer) => format!("Transfer {}", payment(&transfer.description)),
+        Some(transfer) => format!("Transfer {}", payment(&transfer.payment)),
         None => "No transfer yet".to_owned(),
     };
     let outcome = move || {

@@ -1,5 +1,6 @@
 //! The names of a bank and of a transfer on screen.
 
+use shardlab_lab_commit::view::display::{Payment, list_accounts};
 use shardlab_lab_commit::view::inspect::BankView;
 use shardlab_lab_commit::view::sequence::{SequenceView, Subject};
 use shardlab_ui::closeup::CloseupOptions;
@@ -47,54 +48,46 @@ impl AccountNames {
         self.find(account).map_or_else(|| format!("Account {account}"), str::to_owned)
     }
 
-    /// Turns `3 from 1 to 2` into `$3 from Ann to Bob`. Returns `None` if an account has no name.
-    pub(crate) fn payment(&self, description: &str) -> Option<String> {
-        let (amount, accounts) = description.split_once(' ')?;
-        let words = accounts.split(' ').map(|word| match word.parse::<u32>() {
-            Ok(account) => self.find(account),
-            Err(_) => Some(word),
-        });
-        Some(format!("${amount} {}", words.collect::<Option<Vec<_>>>()?.join(" ")))
+    /// Formats a payment as `$3 from Ann to Bob`, or with numbers if an account has no name.
+    pub(crate) fn payment(&self, payment: &Payment) -> String {
+        let mut accounts = payment.debited.iter().chain(&payment.credited);
+        let has_names = accounts.all(|account| self.find(*account).is_some());
+        let name = |accounts: &[u32]| match accounts {
+            _ if has_names => {
+                Vec::from_iter(accounts.iter().map(|account| self.title(*account))).join(" and ")
+            }
+            [account] => format!("account {account}"),
+            _ => format!("accounts {}", list_accounts(accounts)),
+        };
+        format!("${}", payment.format(name))
     }
 }
 
-/// Turns `3 from 13 to 14` into `$3 from account 13 to account 14`.
-pub(crate) fn payment(description: &str) -> String {
-    let words: Vec<&str> = description.split(' ').collect();
-    let expanded = words.iter().enumerate().map(|(position, word)| match *word {
-        "from" | "to" if words.get(position + 2) == Some(&"and") => format!("{word} accounts"),
-        "from" | "to" => format!("{word} account"),
-        other => other.to_owned(),
-    });
-    format!("${}", Vec::from_iter(expanded).join(" "))
+/// Formats a payment as `$3 from account 13 to account 14`.
+pub(crate) fn payment(payment: &Payment) -> String {
+    AccountNames::default().payment(payment)
 }
 
 /// Corrects the labels that suit two-phase commit, but would mislead for another transfer.
 pub(crate) fn relabel(sequence: &mut SequenceView, bank: &BankView) {
     for row in &mut sequence.rows {
-        match row.subject {
-            Subject::CommitDecided if bank.protocol == "percolator" => {
-                row.label = "learn commit".into();
-            }
-            // A debit and a credit on one shard cancel out.
-            Subject::Applied if row.label.ends_with("+0") => row.label = "apply".into(),
-            _ => {}
+        if row.subject == Subject::CommitDecided && bank.protocol == "percolator" {
+            row.label = "learn commit".into();
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use wasm_bindgen_test::wasm_bindgen_test;
-    #[wasm_bindgen_test]
-    fn payment_uses_names_only_if_every_account_has_one() {
-        let names = super::AccountNames::parse("# closeup: hide logs, accounts Ann / Bob");
-        assert_eq!(names.payment("2 from 1 to 2").as_deref(), Some("$2 from Ann to Bob"));
-        assert_eq!(names.payment("2 from 1 to 3"), None);
-    }
+    use super::*;
 
-    #[wasm_bindgen_test]
-    fn payment_names_the_accounts_on_both_sides() {
-        assert_eq!(super::payment("6 from 1 and 2 to 3"), "$6 from accounts 1 and 2 to account 3");
+    #[wasm_bindgen_test::wasm_bindgen_test]
+    fn payment_uses_names_only_if_every_account_has_one() {
+        let names = AccountNames::parse("# closeup: hide logs, accounts Ann / Bob");
+        let format = |debited: &[u32], credited| {
+            names.payment(&Payment { amount: 2, debited: debited.into(), credited: vec![credited] })
+        };
+        assert_eq!(format(&[1], 2), "$2 from Ann to Bob");
+        assert_eq!(format(&[1, 2], 3), "$2 from accounts 1 and 2 to account 3");
     }
 }

@@ -347,6 +347,7 @@ impl Row<'_> {
             self.vote(group),
             if self.context.is_busy() { None } else { self.read().or_else(|| self.confirmation()) },
             self.progress(),
+            self.lease(),
         ];
         Card {
             id: self.replica.id,
@@ -380,6 +381,15 @@ impl Row<'_> {
             _ => (lag > MAX_USUAL_LAG)
                 .then(|| Tile::new("", format!("{} behind", unit::count(lag as f64)))),
         }
+    }
+
+    /// The stage has no time axis, so a leader says how long its lease still lasts, in true time.
+    fn lease(self) -> Option<Tile> {
+        let periods = self.group.lease_periods.as_ref();
+        let period = periods?.get(&self.replica.id)?;
+        let remaining = period.micros.end.checked_sub(self.context.snapshot.now.0)?;
+        (self.context.on_stage.is_some() && self.replica.is_leader())
+            .then(|| Tile::new("good", format!("lease: {}", unit::time(remaining as f64))))
     }
 
     fn role(self) -> Option<Tile> {

@@ -16,7 +16,7 @@ use shardlab_layout::palette::hue_color;
 use std::collections::BTreeMap;
 
 use leptos::prelude::*;
-use shardlab_lab_shards::view::closeup::{RequestState, StoreCloseup, store_closeup};
+use shardlab_lab_shards::view::closeup::{StoreCloseup, store_closeup};
 use shardlab_ui::closeup::{CloseupOptions, publish_message_labels, publish_name_colors};
 use shardlab_ui::player::Player;
 
@@ -28,9 +28,6 @@ pub(crate) fn closeup(player: Player, cluster: usize) -> AnyView {
         let mut store = store_closeup(session, cluster).unwrap_or_default();
         let options = CloseupOptions::parse(session.text());
         style::remove_hidden(&mut store, &options);
-        if options.hides("values") {
-            remove_values_from_texts(&mut store);
-        }
         store
     });
     publish_message_labels(cluster, move || {
@@ -65,20 +62,6 @@ fn picture(player: Player, store: Memo<StoreCloseup>, style: Style) -> AnyView {
         </div>
     }
     .into_any()
-}
-
-fn remove_values_from_texts(store: &mut StoreCloseup) {
-    for message in &mut store.messages {
-        message.text = style::without_values(&style::request_without_value(&message.text));
-    }
-    for request in store.clients.iter_mut().filter_map(|client| client.request.as_mut()) {
-        request.text = style::request_without_value(&request.text);
-        if let RequestState::Answered { answer, .. } = &mut request.state
-            && answer.contains(" = ")
-        {
-            *answer = "found".to_owned();
-        }
-    }
 }
 
 fn shard_color(shard: u16) -> String {

@@ -6,7 +6,8 @@
 //! While a job runs, gateways show their versions of its table, and shards show its scans.
 
 use leptos::prelude::*;
-use shardlab_lab_sql::language::command::scanner::scan;
+use shardlab_lab_sql::Process;
+use shardlab_lab_sql::view::display::short_label;
 use shardlab_lab_sql::view::inspect::{
     ActivityView, FinishedMove, FlowView, GroupView, MoveView, NodeView, RowCopyView,
     SqlClusterView, activity_view,
@@ -181,40 +182,7 @@ fn copy_transfer(RowCopyView { from, to, target }: &RowCopyView) -> Transfer {
     Transfer { from: from.clone(), to: to.clone(), label }
 }
 
-fn message_label(message: &InFlightMessageView) -> Option<String> {
-    label_by_kind(message).map(|kind| refine_label(kind, &message.text))
-}
-
-/// Names a statement by its first keyword, and says how many rows a message carries.
-fn refine_label(kind: String, description: &str) -> String {
-    let words: Vec<_> = description.split(' ').collect();
-    // Two adjacent words such as `4 rows`.
-    let is_row_count = |pair: &&[&str]| {
-        pair[0].starts_with(|first: char| first.is_ascii_digit())
-            && matches!(pair[1], "row" | "rows")
-    };
-    match (kind.as_str(), words.windows(2).find(is_row_count)) {
-        ("statement", _) => {
-            let keyword = description.split_once(": ").and_then(|(_, sql)| scan(sql).next());
-            keyword.map_or(kind, |token| token.text.to_uppercase())
-        }
-        ("response" | "result", Some(rows)) => rows.join(" "),
-        ("write" | "import", Some(rows)) => format!("{kind} {}", rows.join(" ")),
-        _ => kind,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use wasm_bindgen_test::wasm_bindgen_test;
-
-    #[wasm_bindgen_test]
-    fn labels_name_statements_and_count_rows() {
-        let label = |kind: &str, description| refine_label(kind.to_owned(), description);
-        assert_eq!(label("statement", "ann: select 1"), "SELECT");
-        assert_eq!(label("response", "4 rows returned, 90 rows scanned"), "4 rows");
-        assert_eq!(label("write", "transaction 7 on s1: write 1 row"), "write 1 row");
-        assert_eq!(label("prepare", "transaction 7 on s1: prepare"), "prepare");
-    }
+fn message_label(session: &Session, view: &InFlightMessageView) -> Option<String> {
+    let kind = label_by_kind(view)?;
+    Some(session.message_in_flight::<Process>(view.seq).and_then(short_label).unwrap_or(kind))
 }

@@ -48,7 +48,7 @@ pub fn plain_caption(node: &Node) -> Note {
         Some(load) if load.queued >= MIN_SHOWN_QUEUE && load.tone() != Tone::Neutral => {
             Note::new(Tone::Waiting, format!("{} queued", unit::count(load.queued.into())))
         }
-        _ => Note::new(Tone::Neutral, node.zone.replace("region ", "")),
+        _ => Note::new(Tone::Neutral, node.zone.names()),
     }
 }
 

@@ -167,7 +167,7 @@ impl Member<'_> {
             if node.zone.is_empty() && workload != "c" {
                 format!("{workload} traffic")
             } else {
-                node.zone.clone()
+                node.zone.title()
             }
         } else if service.role == "cache"
             && model.flows.iter().all(|flow| ![flow.from, flow.to].contains(&node.id))
@@ -182,7 +182,7 @@ impl Member<'_> {
             let noun = if service.role == "gateway" { "queries" } else { "requests" };
             format!("{}/s", unit::format_value(rate as f64, noun))
         } else {
-            node.zone.clone()
+            node.zone.title()
         };
         Note::new(Tone::Neutral, text)
     }

@@ -40,14 +40,14 @@ pub(super) fn zones(machines: &[&Node], grid: &Grid) -> Vec<Shape> {
     for zone in machines.chunk_by(|left, right| left.zone == right.zone) {
         let (first, last) = (grid.column(index), grid.column(index + zone.len() - 1));
         index += zone.len();
-        let name = zone[0].zone.as_str();
+        let name = zone[0].zone.title();
         if name.is_empty() {
             continue;
         }
         let (width, height) = (last.x + last.width - first.x, ZONE_LABEL_HEIGHT - 3.0);
         let frame = Rect { x: first.x, y: first.y + first.height + 4.0, width, height };
-        let brief = shortened(&name.replace("region ", "").replace("rack ", ""), width);
-        let label = first_fitting(&[name, &brief], width);
+        let brief = shortened(&zone[0].zone.names(), width);
+        let label = first_fitting(&[&name, &brief], width);
         shapes.push(Shape::rect("picture-zone", frame, 5.0));
         shapes.push(Shape::text("centered strong", frame.center().x, frame.center().y, label));
     }

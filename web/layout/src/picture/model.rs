@@ -226,7 +226,7 @@ pub struct Node {
     pub id: u32,
     pub name: String,
     /// Region and rack; empty if the scenario declares neither.
-    pub zone: String,
+    pub zone: Zone,
     pub is_client: bool,
     /// The IDs of the other clients that this one stands for.
     pub folded_clients: Vec<u32>,
@@ -309,5 +309,32 @@ impl Load {
             75.. => Tone::Waiting,
             _ => Tone::Neutral,
         }
+    }
+}
+
+/// A node's region and rack, as far as the scenario declares them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Zone {
+    pub region: Option<String>,
+    pub rack: Option<String>,
+}
+
+impl Zone {
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.region.is_none() && self.rack.is_none()
+    }
+
+    /// For example, `region east, rack r1`.
+    #[must_use]
+    pub fn title(&self) -> String {
+        let region = self.region.iter().map(|name| format!("region {name}"));
+        Vec::from_iter(region.chain(self.rack.iter().map(|name| format!("rack {name}")))).join(", ")
+    }
+
+    /// For example, `east, r1`.
+    #[must_use]
+    pub fn names(&self) -> String {
+        Vec::from_iter(self.region.iter().chain(&self.rack).map(String::as_str)).join(", ")
     }
 }

@@ -10,8 +10,6 @@
 use super::CHAR_WIDTH;
 use crate::point::{Point, Rect, format_px};
 
-/// In a stack, a client's route meets a machine this far above the routes between machines.
-const CLIENT_PORT_OFFSET: f64 = 14.0;
 const LABEL_HEIGHT: f64 = 16.0;
 /// Positions along a route at which a label may sit, best first.
 const LABEL_POSITIONS: [f64; 9] = [0.5, 0.65, 0.35, 0.78, 0.22, 0.86, 0.14, 0.93, 0.07];
@@ -52,20 +50,6 @@ impl Route {
         };
         let ([start, first], [end, second]) = (from.handle(reach), to.handle(reach));
         Self([start, first, second, end])
-    }
-
-    /// Joins the left edges of two nodes that lie above one another. The curve stays between them
-    /// and the picture's left edge, and a longer one swings out further.
-    #[must_use]
-    pub fn beside(from: Port, to: Port) -> Self {
-        let anchor = |own: Port, other: Port| {
-            let offset = if other.is_front && !own.is_front { CLIENT_PORT_OFFSET } else { 0.0 };
-            Point::new(own.frame.x, own.frame.center().y - offset)
-        };
-        let (start, end) = (anchor(from, to), anchor(to, from));
-        let distance = (end.y - start.y).abs();
-        let reach = start.x * (1.7 * distance / (distance + 170.0)).min(1.2);
-        Self([start, Point::new(start.x - reach, start.y), Point::new(end.x - reach, end.y), end])
     }
 
     /// Joins neighbors by a straight line, and others by an arch over the nodes between them.

@@ -153,7 +153,7 @@ fn zones_and_then_groups_keep_their_machines_together() {
     cluster.model.groups[0].members = vec!["n1".into(), "n3".into()];
     cluster.model.groups[1].members = vec!["n2".into(), "n4".into()];
     assert_eq!(order(&cluster), [1, 3, 2, 4]);
-    cluster.nodes[3].zone = "region us".into();
+    cluster.nodes[3].zone.region = Some("us".into());
     assert_eq!(order(&cluster), [1, 2, 4, 3]);
 }
 

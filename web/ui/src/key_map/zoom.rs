@@ -17,6 +17,7 @@ use crate::widgets::focus::focus;
 /// The factors of one wheel event. Each undoes the other.
 const WHEEL_ZOOM_IN: f64 = 1.25;
 const WHEEL_ZOOM_OUT: f64 = 0.8;
+const MIN_WIDTH_WITH_FREE_CORNER: f64 = 240.0;
 
 /// The zoom of a stage, and the fingers that are changing it.
 #[derive(Clone, Copy, Default)]
@@ -93,6 +94,10 @@ pub(super) fn zoom_controls(
 ) -> impl IntoView {
     let is_whole_ring = move || ring_zoom.get().is_whole();
     let frame = move || frame.get().unwrap_or_default();
+    // A small ring fills the corners of its area, but its summary leaves the middle free.
+    let is_centered = move || is_whole_ring() && frame().width < MIN_WIDTH_WITH_FREE_CORNER;
+    let anchor =
+        move || if is_centered() { frame().center() } else { Point::new(frame().x, frame().y) };
     let zoom_out = move || {
         zoom_by(ring_zoom, 0.5);
         // The button disappears once the whole ring shows, and would lose the focus.
@@ -101,9 +106,9 @@ pub(super) fn zoom_controls(
         }
     };
     view! {
-        <span class="ring-zoom" class:whole=is_whole_ring role="group" aria-label="Ring zoom"
-            style:left=move || format!("{}px", format_px(frame().x))
-            style:top=move || format!("{}px", format_px(frame().y))>
+        <span class="ring-zoom" class:whole=is_whole_ring class:centered=is_centered role="group" aria-label="Ring zoom"
+            style:left=move || format!("{}px", format_px(anchor().x))
+            style:top=move || format!("{}px", format_px(anchor().y))>
             <Button label="Zoom in" class="small" id="zoom-in" data_role="zoom-in"
                 on_press=move |()| zoom_by(ring_zoom, 2.0) />
             <Button label="Zoom out" class="small"

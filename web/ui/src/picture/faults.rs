@@ -1,6 +1,7 @@
 //! Reads the parts of a cluster picture that are the same in every lab: the location and faults of
 //! each node, and descriptions of network partitions.
 
+use shardlab_layout::picture::model::Zone;
 use shardlab_layout::picture::model::{Load, Node};
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
@@ -71,22 +72,18 @@ fn speedup(fault: HardwareFault) -> Option<String> {
     (percent < 100).then(|| format!("{}×", unit::significant(100.0 / percent as f64)))
 }
 
-/// The node's region and rack, as in `region east, rack r1`, as far as the scenario declares them.
-fn zone(session: &Session, node: &str) -> String {
-    let (mut region, mut rack) = (None, None);
+fn zone(session: &Session, node: &str) -> Zone {
+    let mut zone = Zone::default();
     // The last declaration wins, as it does when replicas are placed.
     for location in session.scenario().locations.iter().rev() {
         // A declaration may name a node with or without its cluster.
         if !location.nodes.iter().any(|name| name == node || name == short_name(node)) {
             continue;
         }
-        if location.is_region {
-            region.get_or_insert_with(|| format!("region {}", location.name));
-        } else {
-            rack.get_or_insert_with(|| format!("rack {}", location.name));
-        }
+        let level = if location.is_region { &mut zone.region } else { &mut zone.rack };
+        level.get_or_insert_with(|| location.name.clone());
     }
-    region.into_iter().chain(rack).collect::<Vec<_>>().join(", ")
+    zone
 }
 
 /// A sentence about the partition, or `None` if it concerns another cluster than that of `nodes`.

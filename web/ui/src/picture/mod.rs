@@ -21,7 +21,7 @@ use shardlab_layout::picture::model::{ClusterModel, Emphasis, Node};
 use shardlab_layout::picture::scene::{Bounds, Scene};
 use shardlab_layout::point::Size;
 
-use crate::player::session::{InFlightMessageView, MessageClass};
+use crate::player::session::{InFlightMessageView, MessageClass, Session};
 use crate::player::{Player, SelectedItem};
 use crate::widgets::measure::use_element_size;
 pub use controls::{MoveShard, menu_options};
@@ -30,7 +30,6 @@ pub use flows::delivered_flows;
 pub use node_card::{NodeCard, watch_nodes};
 pub use on_stage::draw_thumbnail;
 pub use shapes::{changing_elements, elements, node_boxes};
-pub use traffic::message_layer;
 
 /// A narrower container scales the picture down.
 const MIN_WIDTH: f64 = 256.0;
@@ -72,7 +71,7 @@ impl Picture {
 }
 
 /// Labels a message, or omits it from the picture with `None`.
-pub type MessageLabel = fn(&InFlightMessageView) -> Option<String>;
+pub type MessageLabel = fn(&Session, &InFlightMessageView) -> Option<String>;
 
 /// Labels a message with its kind, and omits the periodic traffic of an idle cluster.
 #[must_use]
@@ -133,7 +132,11 @@ pub fn ClusterPicture(
         Scene::new(&model.read(), &nodes.read(), bounds, &emphasis)
     });
     let is_dense = Memo::new(move |_| scene.read().is_dense);
-    let traffic = traffic::Traffic::new(picture, scene, message_label.unwrap_or(label_by_kind));
+    let traffic = traffic::Traffic::new(
+        picture,
+        scene,
+        message_label.unwrap_or(|_, message| label_by_kind(message)),
+    );
     let view_box = move || scene.with(|scene| format!("0 0 {} {}", scene.width, scene.height));
     view! {
         <div class="picture" class:fills=move || bounds.get().fills_height

@@ -19,7 +19,7 @@ impl Picture {
     /// picture, but appear only while `allows_messages`.
     #[must_use]
     pub fn draw(self, scene: Memo<Scene>, allows_messages: Signal<bool>) -> AnyView {
-        self.draw_with_labels(scene, allows_messages, label_by_kind)
+        self.draw_with_labels(scene, allows_messages, |_, message| label_by_kind(message))
     }
 
     /// Like [`Self::draw`], for a lab that chooses and labels the messages itself.

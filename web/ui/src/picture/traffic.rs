@@ -16,7 +16,9 @@ use shardlab_layout::point::format_px;
 
 use super::shapes::elements;
 use super::{MessageLabel, Picture};
-use crate::player::session::{InFlightMessageView, MessageClass, NetworkPartitionView, NodeId};
+use crate::player::session::{
+    InFlightMessageView, MessageClass, NetworkPartitionView, NodeId, Session,
+};
 use crate::player::speed::REAL_TIME_INDEX;
 use crate::player::{Player, SelectedItem};
 use crate::views::glyph::glyph_path;
@@ -41,7 +43,6 @@ struct Network {
     /// By node ID.
     ports: BTreeMap<u32, Port>,
     streams: Vec<Stream>,
-    arrangement: Arrangement,
 }
 
 impl Network {
@@ -51,28 +52,26 @@ impl Network {
             let ends = stream.ends.map(NodeId);
             stream.is_flowing &= !partitions.iter().any(|partition| partition.separates(ends));
         }
-        Self {
-            width: scene.width,
-            ports: ports(&scene.nodes),
-            streams,
-            arrangement: Arrangement::Columns,
-        }
+        Self { width: scene.width, ports: ports(&scene.nodes), streams }
     }
 
     /// `None` if a node sends to itself, or if either node ID belongs to another cluster.
     fn route(&self, from: u32, to: u32) -> Option<Route> {
         let (start, end) = (self.ports.get(&from)?, self.ports.get(&to)?);
-        (start != end).then(|| match self.arrangement {
-            Arrangement::Columns => Route::between(*start, *end),
-            Arrangement::Stacked => Route::beside(*start, *end),
-        })
+        (start != end).then(|| Route::between(*start, *end))
     }
 
     /// The next message to arrive on each link, up to `MAX_FLIGHTS`.
-    fn sample(&self, messages: &[InFlightMessageView], label: MessageLabel) -> Vec<Flight> {
+    fn sample(
+        &self,
+        session: &Session,
+        messages: &[InFlightMessageView],
+        label: MessageLabel,
+    ) -> Vec<Flight> {
         let mut links = BTreeSet::new();
         let flights = messages.iter().filter_map(|message| {
-            let (route, label) = (self.route(message.from.0, message.to.0)?, label(message)?);
+            let (route, label) =
+                (self.route(message.from.0, message.to.0)?, label(session, message)?);
             let is_first_on_link = links.insert((message.from, message.to));
             is_first_on_link.then(|| Flight { route, label, message: message.clone() })
         });
@@ -104,28 +103,6 @@ fn ports(nodes: &[NodeBox]) -> BTreeMap<u32, Port> {
         ports.extend(node_box.node.ids().map(|id| (id, node_box.port)));
     }
     ports
-}
-
-/// How a lab has placed its nodes, which decides the routes between them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Arrangement {
-    /// Machines side by side, below the clients. See [`Route::between`].
-    Columns,
-    /// All nodes above one another. See [`Route::beside`].
-    Stacked,
-}
-
-/// The messages in flight between the nodes of a lab's own picture, which lie above one another.
-#[must_use]
-pub fn message_layer(player: Player, nodes: Memo<Vec<NodeBox>>, label: MessageLabel) -> AnyView {
-    let network = Memo::new(move |_| {
-        let ports = ports(&nodes.read());
-        // Labels must stay in the gutter to the left of the nodes.
-        let width = ports.values().map(|port| port.frame.x - 1.0).fold(0.0, f64::max);
-        Network { width, ports, streams: Vec::new(), arrangement: Arrangement::Stacked }
-    });
-    let is_shown = Memo::new(move |_| shows_messages(player, /* is_paced */ || true));
-    Traffic::sampling(player, network, is_shown, label).messages()
 }
 
 /// A message that was sampled for drawing.
@@ -182,21 +159,13 @@ impl Traffic {
                 && is_busy();
             !is_overview && shows_messages(player, is_paced)
         });
-        Self::sampling(player, network, is_shown, label)
-    }
-
-    fn sampling(
-        player: Player,
-        network: Memo<Network>,
-        is_shown: Memo<bool>,
-        label: MessageLabel,
-    ) -> Self {
         let flights = Memo::new(move |_| {
             if !is_shown.get() {
                 return Vec::new();
             }
             let network = network.read();
-            network.sample(&player.snapshot.read().in_flight, label)
+            let snapshot = player.snapshot.read();
+            player.read(|session| network.sample(session, &snapshot.in_flight, label))
         });
         Self { player, network, flights }
     }

@@ -103,6 +103,10 @@ impl Scene {
             let pair = [rows[lower - 1].card.id, rows[lower].card.id];
             rows[lower].is_below_partition = !context.are_connected(pair);
         }
+        // The stage has little room for notes, and its line already shows who is cut off.
+        if context.on_stage.is_some() && rows.iter().any(|row| row.is_below_partition) {
+            rows.iter_mut().for_each(|row| row.card.notes.retain(|note| note.text != CUT_OFF));
+        }
         let mut clients: Vec<_> = clients
             .into_iter()
             .filter_map(|card| with_faults(context, &nodes, &board.clock_drift_ppm, card))

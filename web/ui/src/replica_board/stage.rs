@@ -14,8 +14,8 @@ use crate::player::Player;
 
 /// These sizes, in pixels, must fit the rules for `.board-stage` in the style sheet.
 const MIN_WIDTH: f64 = 350.0;
-const MIN_ROW_HEIGHT: f64 = 44.0;
-const HEIGHT_BESIDES_ROWS: f64 = 124.0;
+const MIN_ROW_HEIGHT: f64 = 36.0;
+const HEIGHT_BESIDES_ROWS: f64 = 112.0;
 /// A board would look sparse at its normal size in a frame that is larger than this.
 const ROOMY_FRAME: Size = Size { width: 1_100.0, height: 540.0 };
 

@@ -1,4 +1,5 @@
-//! Infers version orders and dependencies from keys that hold lists.
+//! Infers version orders and dependencies from keys that hold lists, as Elle does (Kingsbury and
+//! Alvaro, VLDB 2020).
 //!
 //! A list records its own history: each of its prefixes is an earlier version. The longest read of
 //! a list therefore gives the version order, and every other read must be a prefix of it.

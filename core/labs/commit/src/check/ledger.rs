@@ -57,7 +57,9 @@ fn surviving_log<'w>(
         Some(unsynced) => Cow::Owned(*unsynced.log?),
         None => Cow::Borrowed(cluster.durable(replica)?.log.as_deref()?),
     };
-    if cluster.machine(replica).is_none() && disk.corruption != Default::default() {
+    let is_down = cluster.machine(replica).is_none();
+    let is_corrupt = disk.corruption != Default::default();
+    if is_down && is_corrupt {
         disk = Cow::Owned(disk.recover().durable);
     }
     let is_original = disk.replica == Some(raft::ReplicaId::FIRST);

@@ -252,7 +252,7 @@ impl ClusterSyntax for Spec {
         ])
     }
 
-    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+    fn usage_warning(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
         let ClusterUsage::Command(command) = usage else { return None };
         // A payment has one leg per account that it debits or credits, starting with the payer.
         let highest_account = match command {

@@ -28,10 +28,10 @@ pub struct PublishedLatency {
 
 /// From table 4 of Corbett et al., Spanner (OSDI 2012).
 pub const SPANNER_LATENCIES: [PublishedLatency; 5] = [
-    PublishedLatency { participants: 1, mean: Duration(17_000), p99: Duration(75_000) },
+    PublishedLatency { participants: 1, mean: Duration::millis(17), p99: Duration::millis(75) },
     PublishedLatency { participants: 2, mean: Duration(24_500), p99: Duration(87_600) },
     PublishedLatency { participants: 5, mean: Duration(31_500), p99: Duration(104_500) },
-    PublishedLatency { participants: 10, mean: Duration(30_000), p99: Duration(95_600) },
+    PublishedLatency { participants: 10, mean: Duration::millis(30), p99: Duration(95_600) },
     PublishedLatency { participants: 25, mean: Duration(35_500), p99: Duration(100_400) },
 ];
 

@@ -8,6 +8,7 @@ use crate::{BankEvent, Message, Request, Timer};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use serde::Serialize;
 use shardlab_base::description::{EventDescription, TimelineLane, TimelineMarker};
 use shardlab_base::{NodeId, NodeTable};
 use shardlab_raft as raft;
@@ -25,23 +26,44 @@ pub fn audit_name(audit: AttemptId) -> String {
     format!("audit {} by auditor {}", audit.attempt, audit.client + 1)
 }
 
+/// The money that a transfer, or one of its branches, moves. Accounts are numbered from 1.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct Payment {
+    pub amount: i64,
+    /// A branch, unlike a whole transfer, may have only credits or only debits.
+    pub debited: Vec<u32>,
+    pub credited: Vec<u32>,
+}
+
+impl Payment {
+    #[must_use]
+    pub fn new(legs: &[Leg]) -> Self {
+        let side = |sign: i64| legs.iter().filter(move |leg| leg.delta.signum() == sign);
+        let accounts = |sign| side(sign).map(|leg| leg.account + 1).collect();
+        let total = |sign| side(sign).map(|leg| leg.delta.abs()).sum::<i64>();
+        Self { amount: total(1).max(total(-1)), debited: accounts(-1), credited: accounts(1) }
+    }
+
+    /// Formats the payment as, for example, `10 from 3 to 7`. `name` names the accounts of one side.
+    pub fn format(&self, name: impl Fn(&[u32]) -> String) -> String {
+        let sides = [("from", &self.debited), ("to", &self.credited)].into_iter();
+        let sides = sides.filter(|(_, accounts)| !accounts.is_empty());
+        sides.fold(self.amount.to_string(), |text, (word, accounts)| {
+            format!("{text} {word} {}", name(accounts))
+        })
+    }
+}
+
+/// Lists account numbers, as in `3 and 7`.
+#[must_use]
+pub fn list_accounts(accounts: &[u32]) -> String {
+    Vec::from_iter(accounts.iter().map(u32::to_string)).join(" and ")
+}
+
 /// Formats legs as, for example, `10 from 3 to 7`.
 #[must_use]
 pub fn format_legs(legs: &[Leg]) -> String {
-    let names = |predicate: fn(&&Leg) -> bool| -> Vec<String> {
-        legs.iter().filter(predicate).map(|leg| (leg.account + 1).to_string()).collect()
-    };
-    let amount: i64 = legs.iter().filter(|leg| leg.delta > 0).map(|leg| leg.delta).sum();
-    let (from, to) = (names(|leg| leg.delta < 0), names(|leg| leg.delta > 0));
-    // A branch, unlike a whole transfer, may have only credits or only debits.
-    if from.is_empty() {
-        format!("{amount} to {}", to.join(" and "))
-    } else if to.is_empty() {
-        let debited: i64 = legs.iter().map(|leg| -leg.delta).sum();
-        format!("{debited} from {}", from.join(" and "))
-    } else {
-        format!("{amount} from {} to {}", from.join(" and "), to.join(" and "))
-    }
+    Payment::new(legs).format(list_accounts)
 }
 
 #[must_use]

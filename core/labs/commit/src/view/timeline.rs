@@ -27,8 +27,7 @@ pub enum TransferStatus {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct TransferView {
     pub name: String,
-    /// The payment, such as `30 from 1 to 2`.
-    pub description: String,
+    pub payment: display::Payment,
     pub status: TransferStatus,
     /// The client's outcome and how long it took.
     pub summary: String,
@@ -243,7 +242,7 @@ impl TransferView {
             .collect();
         Self {
             name: display::txn_name(timeline.transfer.txn),
-            description: display::format_legs(&timeline.transfer.legs),
+            payment: display::Payment::new(&timeline.transfer.legs),
             status,
             summary,
             lanes,

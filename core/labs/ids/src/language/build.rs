@@ -83,7 +83,7 @@ impl ClusterSyntax for Spec {
         Vec::from([ReferenceSection::new("ID schemes", &spec::schemes(), example)])
     }
 
-    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+    fn usage_warning(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
         let ClusterUsage::Alongside(others) = usage else { return None };
         let requested = |spec: &Self| spec.request_count.map_or(0, u64::from);
         let total = requested(self) + others.iter().copied().map(requested).sum::<u64>();

@@ -150,7 +150,7 @@ impl ClusterSyntax for Spec {
         Vec::from([ReferenceSection::new(title, keywords::OPTIONS, option_example)])
     }
 
-    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+    fn usage_warning(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
         (matches!(usage, ClusterUsage::Command(_)) && self.groups == 0).then(|| {
             String::from("`stall-apply` needs a cluster with the option `raft` or `groups`")
         })

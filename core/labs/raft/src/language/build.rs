@@ -145,7 +145,7 @@ impl ClusterSyntax for Spec {
         ])
     }
 
-    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+    fn usage_warning(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
         match usage {
             ClusterUsage::WithBugs(bugs) => {
                 // A scenario that enables this planted bug wants a lease that outlasts the

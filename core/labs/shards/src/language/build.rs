@@ -142,7 +142,7 @@ impl ClusterSyntax for Spec {
         })])
     }
 
-    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+    fn usage_warning(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
         match usage {
             ClusterUsage::Command(ShardAdminCommand::Drain { .. })
                 if !self.features().group_per_shard =>

@@ -31,6 +31,7 @@ use groups::Group;
 use serde::Serialize;
 use shardlab_raft::host::GroupId;
 use shardlab_runtime::lab::LabView;
+use shardlab_runtime::scenario::closeup::CloseupOptions;
 use shardlab_runtime::session::Session;
 use shardlab_storage::{Key, Value};
 
@@ -132,6 +133,8 @@ struct Scene<'s> {
     /// A sample of the keys whose acknowledged write is lost. They are drawn even in a sampled
     /// store.
     lost_keys: Vec<&'s Key>,
+    /// The lesson is about where keys live, so texts leave their values out.
+    hides_values: bool,
 }
 
 impl<'s> Scene<'s> {
@@ -154,7 +157,18 @@ impl<'s> Scene<'s> {
         let lost_keys =
             acknowledged_keys.filter(|key| ledger.is_lost(key)).take(sample_size).collect();
         let groups = groups::find(&view, metrics, latest);
-        Some(Self { session, view, metrics, settings, latest, groups, shards, lost_keys })
+        let hides_values = CloseupOptions::parse(session.text()).hides("values");
+        Some(Self {
+            session,
+            view,
+            metrics,
+            settings,
+            latest,
+            groups,
+            shards,
+            lost_keys,
+            hides_values,
+        })
     }
 
     fn group_label(&self, id: Option<GroupId>) -> String {

@@ -277,7 +277,7 @@ impl ClusterSyntax for Spec {
         Ok(ParsedCluster { spec, common })
     }
 
-    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+    fn usage_warning(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
         match usage {
             ClusterUsage::Command(Command::Deploy(part)) => {
                 part.spec.misconfiguration(&self.options_for_parts())

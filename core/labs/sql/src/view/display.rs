@@ -4,6 +4,7 @@
 //! they decide which events a scenario's `when` can wait for, and which get a marker on the
 //! timeline.
 
+use crate::language::command::scanner::scan;
 use crate::system::event::{StatementOutcome, StatementResult};
 use crate::system::message::{ShardCall, request_kind};
 use crate::system::service::{LogOutput, SqlService};
@@ -101,6 +102,45 @@ pub(crate) fn metadata_request(request: &MetadataRequest) -> &'static str {
     }
 }
 
+/// Names a statement by its first keyword, and counts the rows that a message carries. Returns
+/// `None` if the message's kind says as much.
+#[must_use]
+pub fn short_label(message: &Message) -> Option<String> {
+    match message {
+        Message::Statement(request) => Some(scan(&request.text).next()?.text.to_uppercase()),
+        Message::Result { outcome, .. } => match &outcome.result {
+            StatementResult::Done(reply) | StatementResult::Partial { reply, .. } => {
+                (!reply.columns.is_empty()).then(|| pluralize(reply.rows.len(), "row"))
+            }
+            _ => None,
+        },
+        Message::Shard(_, call) if call.size.rows > 0 => match request_kind(&call.request) {
+            kind @ ("write" | "import") => {
+                Some(format!("{kind} {}", pluralize(call.size.rows, "row")))
+            }
+            _ => None,
+        },
+        Message::ShardReply(reply) => response_without_rows(&reply.response)
+            .is_none()
+            .then(|| pluralize(reply.size.rows, "row")),
+        _ => None,
+    }
+}
+
+fn response_without_rows(response: &ShardResponse) -> Option<String> {
+    Some(match (response, response.outcome()) {
+        (_, Some(Outcome::Committed(timestamp))) => format!("committed at {timestamp}"),
+        (_, Some(Outcome::Aborted)) => "aborted".into(),
+        (ShardResponse::Failed(error), _) => error.to_string(),
+        (ShardResponse::Blocked(_), _) => "queued for a lock".into(),
+        (ShardResponse::Conflict, _) => "conflict".into(),
+        (ShardResponse::Done | ShardResponse::Receipt(_) | ShardResponse::Locks(_), _) => {
+            "done".into()
+        }
+        _ => return None,
+    })
+}
+
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     match message {
@@ -110,21 +150,10 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             format!("{}: {}", outcome.client, outcome.summary())
         }
         Message::Shard(_, call) => shard_call(call),
-        Message::ShardReply(reply) => match (&reply.response, reply.response.outcome()) {
-            (_, Some(Outcome::Committed(timestamp))) => format!("committed at {timestamp}"),
-            (_, Some(Outcome::Aborted)) => "aborted".into(),
-            (ShardResponse::Failed(error), _) => error.to_string(),
-            (ShardResponse::Blocked(_), _) => "queued for a lock".into(),
-            (ShardResponse::Conflict, _) => "conflict".into(),
-            (ShardResponse::Done | ShardResponse::Receipt(_) | ShardResponse::Locks(_), _) => {
-                "done".into()
-            }
-            _ => format!(
-                "{} returned, {} scanned",
-                pluralize(reply.size.rows, "row"),
-                pluralize(reply.rows_scanned, "row")
-            ),
-        },
+        Message::ShardReply(reply) => response_without_rows(&reply.response).unwrap_or_else(|| {
+            let returned = pluralize(reply.size.rows, "row");
+            format!("{returned} returned, {} scanned", pluralize(reply.rows_scanned, "row"))
+        }),
         Message::Metadata(calls) => {
             let kinds: BTreeSet<&str> =
                 calls.iter().flat_map(|call| &*call.requests).map(metadata_request).collect();

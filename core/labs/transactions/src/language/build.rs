@@ -221,7 +221,7 @@ impl ClusterSyntax for Spec {
         ])
     }
 
-    fn objection(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
+    fn usage_warning(&self, usage: ClusterUsage<'_, Self>) -> Option<String> {
         let ClusterUsage::Command(DatabaseCommand::ChangeWorkload(change)) = usage else {
             return None;
         };

@@ -120,7 +120,7 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     }
 
     fn misconfiguration(&self, bugs: &[Bug]) -> Option<String> {
-        self.0.objection(ClusterUsage::WithBugs(bugs))
+        self.0.usage_warning(ClusterUsage::WithBugs(bugs))
     }
 
     fn accepts_command(&self, command: &LabCommand) -> bool {
@@ -132,7 +132,7 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     }
 
     fn unsupported_command(&self, command: &LabCommand) -> Option<String> {
-        self.0.objection(ClusterUsage::Command(command.get::<L>()?))
+        self.0.usage_warning(ClusterUsage::Command(command.get::<L>()?))
     }
 
     fn unmet_precondition<'c>(
@@ -141,11 +141,11 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
         earlier: Box<dyn Iterator<Item = &'c LabCommand> + 'c>,
     ) -> Option<String> {
         let earlier = Box::new(earlier.filter_map(LabCommand::get::<L>));
-        self.0.objection(ClusterUsage::Sequence { command: command.get::<L>()?, earlier })
+        self.0.usage_warning(ClusterUsage::Sequence { command: command.get::<L>()?, earlier })
     }
 
     fn unsupported_mode(&self, mode: &OperationMode) -> Option<String> {
-        self.0.objection(ClusterUsage::Mode(*mode.get::<L>()?))
+        self.0.usage_warning(ClusterUsage::Mode(*mode.get::<L>()?))
     }
 
     fn restores_initial_state(
@@ -164,13 +164,13 @@ impl<L: Lab> DynSpec for Typed<L, L::Spec> {
     ) -> ParseResult<()> {
         let others: Vec<&L::Spec> = others.iter().filter_map(|other| other.get::<L>()).collect();
         self.0
-            .objection(ClusterUsage::Alongside(&others))
+            .usage_warning(ClusterUsage::Alongside(&others))
             .map_or(Ok(()), |reason| reader.fail(reason))
     }
 
     fn clock_drift_warning(&self, drift: DriftRange, modes: &[OperationMode]) -> Option<String> {
         let modes: Vec<_> = modes.iter().filter_map(OperationMode::get::<L>).copied().collect();
-        self.0.objection(ClusterUsage::Drift { drift, modes: &modes })
+        self.0.usage_warning(ClusterUsage::Drift { drift, modes: &modes })
     }
 
     fn new_metrics(&self) -> LabMetrics {

@@ -7,8 +7,9 @@
 //!
 //! The effect of a statement that awaits an event or names the leader is not known in advance. Once
 //! one may have changed a node, that node recovers to its initial setting, because the timed
-//! statements alone could bring back a fault that the scenario has ended.
+//! statements alone could bring back a fault that the scenario has ended. The parser warns of this.
 
+use super::FaultKind;
 use crate::scenario::ast::{Command, Scenario, When};
 use crate::scenario::check::leader_qualifier;
 use alloc::collections::BTreeMap;
@@ -137,6 +138,19 @@ impl NodeHistory {
             }
         }
         Self { settings }
+    }
+
+    /// Whether the end of `fault` would undo a statement whose effect is not known in advance.
+    pub(super) fn may_be_undone_by(&self, fault: FaultKind) -> bool {
+        let property = match fault {
+            FaultKind::Full => NodeProperty::Capacity,
+            FaultKind::Lie => NodeProperty::DurabilityLag,
+            FaultKind::SlowNode => NodeProperty::Slowdown,
+            _ => return false,
+        };
+        self.settings
+            .iter()
+            .any(|setting| setting.property == property && !setting.is_predictable())
     }
 
     /// The commands that end a fault at `now` on the nodes of all clusters that are named `node`.

@@ -2,6 +2,7 @@
 //! scenario could seem to survive a fault that never touched it, such as clock skew in a cluster
 //! that never reads its wall clock.
 
+use super::node_history::NodeHistory;
 use super::targets::NemesisTargets;
 use super::{FaultKind, NemesisSpec};
 use crate::scenario::ast::{Command, Scenario};
@@ -22,6 +23,7 @@ pub(in crate::scenario) fn check_faults(
         return;
     }
     let targets = NemesisTargets::from_scenario(scenario);
+    let history = NodeHistory::new(scenario);
     for statement in &scenario.statements {
         let Command::Nemesis(spec) = &statement.command else { continue };
         if targets.nodes.is_empty() {
@@ -33,9 +35,15 @@ pub(in crate::scenario) fn check_faults(
             report(diagnostics, SourceLocation::of_statement(statement).warning(message));
         }
         for fault in &spec.faults {
-            let Some(reason) = targets.no_effect_reason(spec, *fault) else { continue };
             let keyword = fault.keyword();
-            let message = format!("fault `{keyword}` has no effect: {reason}");
+            let message = match targets.no_effect_reason(spec, *fault) {
+                Some(reason) => format!("fault `{keyword}` has no effect: {reason}"),
+                None if history.may_be_undone_by(*fault) => format!(
+                    "the end of fault `{keyword}` undoes the `disk` or `node` statements that name \
+                     the leader or await an event; name a node and a time instead"
+                ),
+                None => continue,
+            };
             report(
                 diagnostics,
                 SourceLocation::of_word(lines, statement, keyword).warning(message),

@@ -79,7 +79,8 @@ impl<'t> Insert<'t> {
     ) {
         let table = self.table;
         for (position, column) in table.columns.iter().enumerate() {
-            let uses_sequence = column.is_identity && strictness != Strictness::ExplicitIds;
+            let uses_sequence =
+                column.has_volatile_default && strictness != Strictness::ExplicitIds;
             if uses_sequence || column.generated.is_some() || is_foreign_key(table, position) {
                 continue;
             }
@@ -231,5 +232,5 @@ fn dense_range_start(filler: &mut Filler, table: &Table, column: &Column) -> Opt
     let (min, max, count) = (min?, max?, count?);
     let has_gaps = max.checked_sub(min)? != count - 1;
     let has_nulls = count != filler.count(&table.name);
-    (!has_gaps && !has_nulls && !column.is_identity).then_some(min)
+    (!has_gaps && !has_nulls && !column.has_volatile_default).then_some(min)
 }

@@ -619,11 +619,13 @@ impl<'r> Executor<'r> {
 
     fn stage_output(&self, stage: usize) -> SqlResult<&StageOutput> {
         let stage_output = self.stage_outputs.get(stage).and_then(Option::as_deref);
-        stage_output.ok_or_else(|| {
-            SqlError::new(
-                SqlState::InternalError,
-                format!("output of stage {stage} is not available on this node"),
-            )
-        })
+        stage_output
+            .ok_or_else(|| {
+                SqlError::new(
+                    SqlState::InternalError,
+                    format!("output of stage {stage} is not available on this node"),
+                )
+            })?
+            .checked()
     }
 }

@@ -9,7 +9,7 @@ use super::{ColumnVector, KeyInterner};
 use alloc::vec;
 use alloc::vec::Vec;
 use core::cell::{RefCell, RefMut};
-use shardlab_sql_value::{Row, Value};
+use shardlab_sql_value::{Row, SqlError, SqlResult, Value};
 
 /// Rows in a single allocation, for partial aggregates that are read once.
 #[derive(Clone, Debug)]
@@ -34,6 +34,8 @@ pub struct StageOutput {
     /// Partial aggregates, read only by the final aggregate.
     pub(super) partial_aggregate_blocks: Vec<RowBlock>,
     hash_set: Option<RowSet>,
+    /// The error with which the stage failed, which is raised only if its rows are read.
+    error: Option<SqlError>,
 }
 
 /// The distinct rows of a stage, prepared for IN.
@@ -73,7 +75,17 @@ impl StageOutput {
     #[must_use]
     pub fn new(rows: Vec<Row>, builds_hash_set: bool) -> Self {
         let hash_set = builds_hash_set.then(|| RowSet::new(&rows));
-        Self { rows, partial_aggregate_blocks: Vec::new(), hash_set }
+        Self { rows, partial_aggregate_blocks: Vec::new(), hash_set, error: None }
+    }
+
+    #[must_use]
+    pub fn failed(error: SqlError) -> Self {
+        Self { error: Some(error), ..Self::new(Vec::new(), /* builds_hash_set */ false) }
+    }
+
+    /// The output, unless its stage has failed.
+    pub fn checked(&self) -> SqlResult<&Self> {
+        self.error.clone().map_or(Ok(self), Err)
     }
 
     #[must_use]

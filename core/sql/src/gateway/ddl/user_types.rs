@@ -228,7 +228,7 @@ impl SessionContext<'_> {
             |default: &ast::Expr| !binds(default, changed) && binds(default, &self.gateway.catalog);
         let tables = changed.tables.values().filter(|table| {
             let is_at_risk =
-                |column: &&Column| column.is_identity || !column.refinement.depends_on(id);
+                |column: &&Column| column.has_volatile_default || !column.refinement.depends_on(id);
             let at_risk = table.columns.iter().filter(is_at_risk);
             at_risk.filter_map(|column| column.default_source.as_deref()).any(is_broken)
         });

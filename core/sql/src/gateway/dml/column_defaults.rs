@@ -67,7 +67,7 @@ fn default_expr(
     memory: &MemoryBudget,
 ) -> SqlResult<Expr> {
     match &column.default_source {
-        Some(source) if column.is_identity => {
+        Some(source) if column.has_volatile_default => {
             Ok(Expr { span: keyword.span, ..Expr::clone(source) })
         }
         _ => Ok(Expr {

@@ -95,11 +95,11 @@ impl PendingInsert {
         ))
     }
 
-    /// Requests a block that has room for `count` rows from the ID `min_end` on.
-    fn allocate(self: Box<Self>, min_end: i64, count: i64) -> JobState {
+    /// Requests a block that has room for `count` rows from the ID `min_start` on.
+    fn allocate(self: Box<Self>, min_start: i64, count: i64) -> JobState {
         let request = MetadataRequest::Allocate {
             table: self.table.created_at,
-            min_end,
+            min_start,
             count: count + BLOCK_SIZE,
         };
         JobState::ask(request, JobState::Insert(self))
@@ -107,9 +107,9 @@ impl PendingInsert {
 
     /// The positions of the omitted columns whose defaults differ in each row.
     fn volatile_columns(&self) -> impl Iterator<Item = usize> {
-        // `is_identity` marks every such default, not only that of an identity column.
         (0..self.table.columns.len()).filter(|position| {
-            self.table.columns[*position].is_identity && !self.positions.contains(&Some(*position))
+            self.table.columns[*position].has_volatile_default
+                && !self.positions.contains(&Some(*position))
         })
     }
 
@@ -170,8 +170,19 @@ impl PendingInsert {
                 row[position] = value.clone();
             }
         }
-        // As in PostgreSQL, a value that does not fit its column fails before any sequence
-        // advances.
+        self.fill_volatile_defaults(&mut row, cx)?;
+        self.append_row_id(&mut row, next_id)?;
+        table.coerce_and_validate(row, &cx.settings(), &cx.session.memory)
+    }
+
+    /// Evaluates the defaults that differ in each row. As in PostgreSQL, a supplied value that does
+    /// not fit its column fails before any sequence advances.
+    fn fill_volatile_defaults(
+        &self,
+        row: &mut [Value],
+        cx: &mut SessionContext<'_>,
+    ) -> SqlResult<()> {
+        let table = &*self.table;
         if self.volatile_columns().next().is_some() {
             for &position in self.positions.iter().flatten() {
                 let value = &row[position];
@@ -201,9 +212,15 @@ impl PendingInsert {
                     "a default that calls setval() or computes a sequence name",
                 ));
             };
-            cx.session.memory.require(values_bytes(&row) + value_bytes(&value))?;
+            cx.session.memory.require(values_bytes(row) + value_bytes(&value))?;
             row[position] = value;
         }
+        Ok(())
+    }
+
+    /// Appends the ID `next_id`, or the one that the row has chosen, and advances `next_id` past it.
+    fn append_row_id(&self, row: &mut Vec<Value>, next_id: &mut i64) -> SqlResult<()> {
+        let table = &*self.table;
         let mut row_id = *next_id;
         // As in SQLite, an INTEGER PRIMARY KEY column may be an alias for the row ID.
         if let Some(position) = table.rowid_alias {
@@ -215,6 +232,6 @@ impl PendingInsert {
         }
         *next_id = row_id.saturating_add(1).max(*next_id);
         row.push(Value::Integer(row_id));
-        table.coerce_and_validate(row, &cx.settings(), &cx.session.memory)
+        Ok(())
     }
 }

@@ -10,6 +10,10 @@
 //! table. The second sends them to the shards of the larger one, which join them with their own
 //! rows.
 //!
+//! A stage runs before anyone knows whether its rows are needed. In `CASE WHEN n > 0 THEN (SELECT
+//! 1 / 0) END`, PostgreSQL would run the subquery only for a row with `n > 0`. An error that the data
+//! causes is therefore kept as the stage's output, and raised when that output is read.
+//!
 //! A recursive CTE repeats a range of stages until it yields no new rows (see `recursion`).
 //!
 //! The crate root defines *fragment*.
@@ -31,7 +35,7 @@ use shardlab_sql_query::distributed_planner::{
 use shardlab_sql_query::executor::{Executor, PhysicalPlan, RowBlock, StageOutput};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::{MemoryBudget, values_bytes};
-use shardlab_sql_value::{Row, SqlResult, Type};
+use shardlab_sql_value::{Row, SqlError, SqlResult, Type};
 use smallvec::SmallVec;
 
 /// Tells `StageOutput::new` not to build a hash set of the rows. Only `IN` subqueries need one.
@@ -158,8 +162,10 @@ impl QueryExecution {
         while let Some(stage) = self.distributed_plan.stages.get(stage_index) {
             match &stage.kind {
                 StageKind::Local(fragment) => {
-                    let rows = self.run_locally(fragment, memory)?;
-                    self.store_output(stage_index, rows, Vec::new(), memory)?;
+                    match self.run_locally(fragment, memory) {
+                        Ok(rows) => self.store_output(stage_index, rows, Vec::new(), memory)?,
+                        Err(error) => self.store_error(stage_index, error, memory)?,
+                    }
                     stage_index += 1;
                 }
                 StageKind::Iterate { .. } => {
@@ -230,6 +236,21 @@ impl QueryExecution {
         Ok(())
     }
 
+    /// Defers an error that the data has caused, and returns any other.
+    fn store_error(
+        &mut self,
+        stage: usize,
+        error: SqlError,
+        memory: &MemoryBudget,
+    ) -> SqlResult<()> {
+        if !error.state.is_caused_by_data() {
+            return Err(error);
+        }
+        self.drop_output(stage, memory);
+        self.stage_outputs[stage] = Some(Rc::new(StageOutput::failed(error)));
+        Ok(())
+    }
+
     fn drop_output(&mut self, stage: usize, memory: &MemoryBudget) {
         self.stage_outputs[stage] = None;
         memory.release(core::mem::take(&mut self.stage_bytes[stage]));
@@ -256,8 +277,9 @@ impl QueryExecution {
         let is_first_visit = self.recursions.last().is_none_or(|last| last.stage != stage_index);
         if is_first_visit {
             // At this point the work table holds the rows of the non-recursive term.
-            let base = self.stage_outputs[work_table].as_ref();
-            let state = RecursionState::new(base.map_or(&[], |output| output.rows()), *union_all);
+            let base =
+                self.stage_outputs[work_table].as_deref().map(StageOutput::checked).transpose()?;
+            let state = RecursionState::new(base.map_or(&[], StageOutput::rows), *union_all);
             self.recursions.push(RunningRecursion { stage: stage_index, state });
         }
         let Some(RunningRecursion { state: recursion, .. }) = self.recursions.last_mut() else {
@@ -318,7 +340,7 @@ impl QueryExecution {
         }
         let mut responses = responses.into_iter();
         for stage_index in self.pending_stages.clone() {
-            let (mut rows, mut partial_aggregates) = (Vec::new(), Vec::new());
+            let (mut rows, mut partial_aggregates, mut failure) = (Vec::new(), Vec::new(), None);
             for _ in outstanding.iter().filter(|request| request.stage == stage_index) {
                 match responses.next() {
                     // Taking over the first shard's vector saves copying it.
@@ -327,10 +349,14 @@ impl QueryExecution {
                     }
                     Some(ShardResponse::Rows(mut shard_rows)) => rows.append(&mut shard_rows),
                     Some(ShardResponse::PartialAggregates(block)) => partial_aggregates.push(block),
+                    Some(ShardResponse::Failed(error)) => failure = failure.or(Some(error)),
                     _ => return Err(protocol_error()),
                 }
             }
-            self.store_output(stage_index, rows, partial_aggregates, memory)?;
+            match failure {
+                Some(error) => self.store_error(stage_index, error, memory)?,
+                None => self.store_output(stage_index, rows, partial_aggregates, memory)?,
+            }
         }
         Ok(())
     }
@@ -352,7 +378,9 @@ impl QueryExecution {
                 let inputs = exchanges.iter().zip(&exchanged);
                 // Skip a shard that gets no input rows if the fragment would then return nothing.
                 let is_pruned = inputs.clone().any(|(exchange, rows)| {
-                    rows.for_shard(*shard).rows().is_empty() && exchange.prunes_shards(fragment)
+                    let is_empty =
+                        rows.for_shard(*shard).checked().is_ok_and(|input| input.rows().is_empty());
+                    is_empty && exchange.prunes_shards(fragment)
                 });
                 if is_pruned {
                     continue;
@@ -378,7 +406,8 @@ impl QueryExecution {
         let Some(results) = &self.stage_outputs[exchange.source_stage] else {
             return ExchangedRows::Broadcast(Rc::new(StageOutput::new(Vec::new(), NO_HASH_SET)));
         };
-        let Some(Repartition { sharding, shard_count }) = &exchange.repartition else {
+        let repartition = exchange.repartition.as_ref().filter(|_| results.checked().is_ok());
+        let Some(Repartition { sharding, shard_count }) = repartition else {
             return ExchangedRows::Broadcast(Rc::clone(results));
         };
         let mut partitions: Vec<Vec<Row>> = vec![Vec::new(); *shard_count];

@@ -162,7 +162,7 @@ fn describe_column(table: &Table, column: &Column) -> routing::Column {
     let default = if let Some(expr) = &column.generated {
         let inputs = (0..table.columns.len()).filter(|&input| references(expr, input));
         ColumnDefault::Generated(inputs.collect())
-    } else if column.is_identity || is_row_id {
+    } else if column.has_volatile_default || is_row_id {
         ColumnDefault::NewValue
     } else if column.default.expr == PhysicalExpr::Literal(Value::Null) {
         ColumnDefault::Null

@@ -627,3 +627,23 @@ fn gathered_window_is_not_explained_as_pushed_down() {
     let plan = run_with_table("explain select sum(random()) over (partition by id) from t");
     assert!(plan.contains("WindowAgg") && !plan.contains("pushed down"), "{plan}");
 }
+
+#[test]
+fn subquery_fails_only_if_a_row_needs_it() {
+    let mut cluster = cluster(3, Dialect::Postgres);
+    cluster.run("create table n (id int primary key); insert into n values (1), (2), (3)").unwrap();
+    for subquery in ["select 1 / (id - 2) from n order by 1 limit 1", "select id from n"] {
+        let query = |bound| format!("select case when id > {bound} then ({subquery}) end from n");
+        assert!(cluster.run(&query(3)).is_ok(), "{subquery}");
+        assert!(cluster.run(&query(2)).is_err(), "{subquery}");
+    }
+    // A failed stage has no rows, which must not be mistaken for an empty result.
+    for sql in [
+        "select * from n join (select 1 / (id - 2) as id from n) m using (id)",
+        "select * from n where id in (select 1 / (id - 2) from n)",
+        "select count(1 / (id - 2)) from n",
+        "delete from n where id not in (select 1 / (id - 2) from n)",
+    ] {
+        assert!(cluster.run(sql).is_err(), "{sql}");
+    }
+}

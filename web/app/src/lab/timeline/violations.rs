@@ -70,7 +70,7 @@ pub(super) fn ViolationMarks(
                 tabindex=move || if mark.read().is_first { "0" } else { "-1" }
                 title=move || format!("{} Show the proof.", mark.read().violation.sentence)
                 style:left=move || pixels(mark.read().x)
-                on:click=move |_| mark.get_untracked().violation.open_proof(player, on_verdicts)>
+                on:click=move |_| mark.get_untracked().violation.open_counterexample(player, on_verdicts)>
                 <span class=move || mark.read().side>{move || mark.get().label}</span>
             </button>
         }

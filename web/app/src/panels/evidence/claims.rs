@@ -98,13 +98,9 @@ fn with_separators(value: &str) -> String {
 
 fn verdict(Finding { verdict, sentence, .. }: &Finding) -> MeasuredClaim {
     let (outcome, sentence) = (verdict.outcome(), readable(sentence));
-    // A checker may open its account with the rule or a count, which the sentence has covered.
-    // A lone name, as in "lost: balance", means nothing without that opening.
-    let rest = verdict.measured.split_once(": ").map(|(_, rest)| rest);
-    let account = rest.filter(|rest| rest.contains(' ')).unwrap_or(&*verdict.measured);
     // The measurement of a history only counts it, whereas the reason names the offending read.
     let account =
-        if verdict.operands.keyword == LINEARIZABLE { verdict.reason.as_str() } else { account };
+        if verdict.operands.keyword == LINEARIZABLE { &verdict.reason } else { &verdict.measured };
     let detail = Some(readable(account))
         .filter(|detail| outcome == Outcome::ExpectedViolation && !sentence.contains(detail));
     MeasuredClaim::Verdict { outcome, sentence, detail }

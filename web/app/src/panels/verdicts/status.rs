@@ -18,21 +18,16 @@ pub(super) struct Status {
     pub(super) detail: String,
 }
 
-/// The most telling confirmation among `findings` and the checks of the clients' reads.
+/// The check of the clients' reads, which says how much it has covered, or else the first invariant
+/// among `findings` that has held.
 pub(super) fn confirmation(session: &Session, findings: &[Finding]) -> Option<Status> {
-    let is_confirmed =
-        |finding: &&Finding| finding.is_invariant && finding.verdict.outcome() == Outcome::Held;
-    // Some checkers only count violations, which does not say how much they checked.
-    let states_amount = |finding: &&Finding| {
-        finding.verdict.measured.contains(|digit| ('1'..='9').contains(&digit))
-    };
-    let status = |finding: &Finding| Status {
-        claim: finding.sentence.clone(),
-        detail: finding.verdict.measured.clone(),
-    };
-    let mut confirmed = findings.iter().filter(is_confirmed);
-    let with_amount = confirmed.clone().find(states_amount).map(status);
-    with_amount.or_else(|| confirmed_reads(session)).or_else(|| confirmed.next().map(status))
+    confirmed_reads(session).or_else(|| confirmed_invariant(findings))
+}
+
+fn confirmed_invariant(findings: &[Finding]) -> Option<Status> {
+    let mut invariants = findings.iter().filter(|finding| finding.is_invariant);
+    let held = invariants.find(|finding| finding.verdict.outcome() == Outcome::Held)?;
+    Some(Status { claim: held.sentence.clone(), detail: held.verdict.measured.clone() })
 }
 
 fn confirmed_reads(session: &Session) -> Option<Status> {
@@ -72,7 +67,18 @@ fn past_prefix(
     have_stopped(violations, session.now().0).then_some("No stale reads now. Earlier, ")
 }
 
-/// A button that opens the proof of the violation, or else calls `on_verdicts`.
+/// The look of the status button.
+#[derive(Clone, Copy)]
+struct Tone {
+    class: &'static str,
+    symbol: &'static str,
+}
+
+const HOLDING: Tone = Tone { class: "check-status good", symbol: "✓" };
+const VIOLATED: Tone = Tone { class: "check-status fault", symbol: "✗" };
+const PAST: Tone = Tone { class: "check-status past", symbol: "–" };
+
+/// A button that opens the counterexample of the violation, or else calls `on_verdicts`.
 #[component]
 pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
     let violations = watch_violations(player);
@@ -88,13 +94,12 @@ pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
             return player.read(|session| confirmation(session, &findings(session)));
         }
         let held = holding.get();
-        let mut status = player.read(|session| confirmation(session, &held.findings))?;
-        // Invariants are checked only now and then, so their counts lag behind the picture's.
-        if held.findings.iter().any(|finding| finding.verdict.measured == status.detail) {
+        player.read(confirmed_reads).or_else(|| {
+            // Invariants are checked only now and then, so their counts lag behind the picture's.
+            let Status { claim, detail } = confirmed_invariant(&held.findings)?;
             let checked_at = unit::time(held.checked_at_micros as f64);
-            status.detail = format!("As of {checked_at}: {}", status.detail);
-        }
-        Some(status)
+            Some(Status { claim, detail: format!("As of {checked_at}: {detail}") })
+        })
     });
     let prefix = Memo::new(move |_| {
         player.coarse_revision.track();
@@ -103,20 +108,16 @@ pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
     });
     let is_violated = move || !violations.with(Vec::is_empty);
     // `prefix` derives from `violations`, so reading it first could miss a new violation.
-    let class = move || match (is_violated(), prefix.get()) {
-        (_, Some(_)) => "check-status past",
-        (true, None) => "check-status fault",
-        (false, None) => "check-status good",
+    let tone = move || match (is_violated(), prefix.get()) {
+        (_, Some(_)) => PAST,
+        (true, None) => VIOLATED,
+        (false, None) => HOLDING,
     };
-    let symbol = move || match (is_violated(), prefix.get()) {
-        (_, Some(_)) => "–",
-        (true, None) => "✗",
-        (false, None) => "✓",
-    };
+    let (class, symbol) = (move || tone().class, move || tone().symbol);
     let open = move |_| {
         let all = violations.get_untracked();
         match all.last() {
-            Some(last) => last.best_example(&all).open_proof(player, Some(on_verdicts)),
+            Some(last) => last.best_example(&all).open_counterexample(player, Some(on_verdicts)),
             None => on_verdicts.run(()),
         }
     };

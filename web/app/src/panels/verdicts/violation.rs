@@ -40,7 +40,7 @@ impl Violation {
     }
 
     /// Pauses at the violation, and shows its counterexample, its verdict or else its event.
-    pub fn open_proof(&self, player: Player, on_verdicts: Option<Callback<()>>) {
+    pub fn open_counterexample(&self, player: Player, on_verdicts: Option<Callback<()>>) {
         let on_verdicts = on_verdicts.filter(|_| self.has_verdict);
         let shows_event = !self.is_in_history && on_verdicts.is_none();
         jump_to(player, self.micros, self.seq.filter(|_| shows_event));

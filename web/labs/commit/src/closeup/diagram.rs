@@ -212,7 +212,7 @@ fn events(
         if let Some(newer) = newer.filter(|_| is_following)
             && let Some(other) = player.read(|session| sequence(session, cluster, &newer.name))
         {
-            let amount = format!("${}", newer.description.split(' ').next().unwrap_or_default());
+            let amount = format!("${}", newer.payment.amount);
             concurrent_lifelines.clone_from(&other.lifelines);
             player.read(|session| add_concurrent_debit(session, &mut shown, other, &amount));
         }

@@ -14,7 +14,7 @@ use shardlab_layout::point::{Rect, Size};
 use shardlab_ui::lab::{StageContext, StageLayers};
 use shardlab_ui::picture::{Picture, describe_partition, draw_thumbnail};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::{InFlightMessageView, MessageClass};
+use shardlab_ui::player::session::{InFlightMessageView, MessageClass, Session};
 
 use scene::{Cluster, ScaledScene};
 
@@ -71,7 +71,7 @@ fn picture(player: Player, cluster: usize, frame: Memo<Rect>, is_thumbnail: bool
 
 /// Labels a message with the type that its program gave it. Raft's heartbeats are left out, because
 /// the picture has room for one message on each link, and they would usually be that one.
-fn message_label(message: &InFlightMessageView) -> Option<String> {
+fn message_label(_: &Session, message: &InFlightMessageView) -> Option<String> {
     // No message of a program has one of these classes, whatever its type.
     let is_from_raft = matches!(message.class, MessageClass::Heartbeat | MessageClass::Ack);
     let is_heartbeat = is_from_raft && message.kind.starts_with("heartbeat");

@@ -21,7 +21,7 @@ use crate::{leader_or_most_recent_replica, newest_leader};
 
 /// A short log is padded with empty columns, so that the first entries do not resize the board.
 const CLOSEUP_COLUMNS: RangeInclusive<u64> = 4..=8;
-const STAGE_COLUMNS: RangeInclusive<u64> = 5..=13;
+const STAGE_COLUMNS: RangeInclusive<u64> = 4..=13;
 /// The lists of voters take the room of the other columns.
 const COLUMNS_BESIDE_VOTERS: u64 = 3;
 /// The stage adds a column for each pitch, in pixels, beyond the room of the clients and nodes.

@@ -135,29 +135,3 @@ pub(super) fn remove_hidden(store: &mut StoreCloseup, options: &CloseupOptions<'
         }
     }
 }
-
-/// Shortens `ann = fox, bob = owl` to `ann, bob`.
-pub(super) fn without_values(text: &str) -> String {
-    let keys = text.split(", ").map(|part| part.split_once(" = ").map_or(part, |(key, _)| key));
-    Vec::from_iter(keys).join(", ")
-}
-
-/// Shortens `put ann fox` to `put ann`. A key may contain spaces, so the value is the last word.
-pub(super) fn request_without_value(text: &str) -> String {
-    match text.rsplit_once(' ') {
-        Some((start, _)) if start.starts_with("put ") => start.to_owned(),
-        _ => text.to_owned(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use wasm_bindgen_test::wasm_bindgen_test;
-
-    #[wasm_bindgen_test]
-    fn only_a_put_loses_its_last_word() {
-        assert_eq!(request_without_value("put 47 Dan cat"), "put 47 Dan");
-        assert_eq!(request_without_value("get 47 Dan"), "get 47 Dan");
-    }
-}

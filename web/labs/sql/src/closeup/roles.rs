@@ -23,12 +23,6 @@ pub(super) fn shard_title(scenario: &str, model: &CloseupView, id: usize) -> Str
     }
 }
 
-/// A table's caption with the cards called by their own name, as in "copy on every worker".
-pub(super) fn placement_caption(scenario: &str, caption: &str) -> String {
-    let name = CloseupOptions::parse(scenario).shard_name.unwrap_or("shard");
-    caption.replace("every shard", &format!("every {}", name.to_lowercase()))
-}
-
 /// Whether the scenario says `hide unused-ranges`, and one shard still serves all the rows.
 pub(super) fn has_spare_nodes(scenario: &str, model: &CloseupView) -> bool {
     is_hidden(scenario, "unused-ranges")

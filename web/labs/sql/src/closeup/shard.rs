@@ -35,9 +35,6 @@ pub(super) fn column(closeup: Closeup, shard: ReadSignal<ShardCard>) -> AnyView 
                 // Each table then appears on one shard, so its range says nothing.
                 tables.iter_mut().for_each(|table| table.caption.clear());
             }
-            for table in &mut tables {
-                table.caption = roles::placement_caption(&player.text.read(), &table.caption);
-            }
             tables
         },
         move |table| (move || grid(closeup, &table.read())).into_any(),

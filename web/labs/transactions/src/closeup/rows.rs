@@ -125,7 +125,7 @@ pub(super) fn total(db: &DatabaseView) -> Option<String> {
 
 fn row(player: Player, db: &DatabaseView, row: usize, is_numbered: bool) -> AnyView {
     let chain = &db.rows[row];
-    let locks = db.locks.iter().filter(|lock| *chain.name == lock.target);
+    let locks = db.locks.iter().filter(|lock| lock.place == LockPlace::Row(chain.name.clone()));
     let marks = read_marks::on_row(player, db, row);
     let suffix = story::is_roster(db).then_some("'s row");
     view! {
@@ -164,24 +164,7 @@ fn version(
     is_numbered: bool,
 ) -> AnyView {
     let chain = &db.rows[row];
-    let snapshots = db
-        .snapshots
-        .iter()
-        .filter(|snapshot| version_in_snapshot(&chain.versions, snapshot) == Some(index));
-    let tags = Vec::from_iter(snapshots.map(|snapshot| {
-        let number = is_numbered.then(|| {
-            format!(" #{}", commit_number(db, |writer| !snapshot.later_commits.contains(&writer)))
-        });
-        let session = db.transactions[snapshot.transaction].session;
-        let name = &db.sessions[session];
-        view! {
-            <span class="txn-tag txn-snapshot" data-pictogram="camera" style=("--hue", hue_color(session))
-                data-evidence=highlights_part(player, &format!("snapshot {name}"))
-            >
-                {capitalize(name)}<span class="txn-detail">"'s snapshot"</span>{number}
-            </span>
-        }
-    }));
+    let tags = snapshot_tags(player, db, row, index, is_numbered);
     let is_dead = tags.is_empty() && is_below_watermark(db, &chain.versions[index]);
     let is_replaced = tags.is_empty()
         && chain.versions[index].status == TransactionStatus::Committed
@@ -207,6 +190,35 @@ fn version(
         </li>
     }
     .into_any()
+}
+
+/// A tag for each snapshot that reads the version.
+fn snapshot_tags(
+    player: Player,
+    db: &DatabaseView,
+    row: usize,
+    index: usize,
+    is_numbered: bool,
+) -> Vec<AnyView> {
+    let chain = &db.rows[row];
+    let snapshots = db
+        .snapshots
+        .iter()
+        .filter(|snapshot| version_in_snapshot(&chain.versions, snapshot) == Some(index));
+    Vec::from_iter(snapshots.map(|snapshot| {
+        let number = is_numbered.then(|| {
+            format!(" #{}", commit_number(db, |writer| !snapshot.later_commits.contains(&writer)))
+        });
+        let session = db.transactions[snapshot.transaction].session;
+        let name = &db.sessions[session];
+        view! {
+            <span class="txn-tag txn-snapshot" data-pictogram="camera" style=("--hue", hue_color(session))
+                data-evidence=highlights_part(player, &format!("snapshot {name}"))
+            >
+                {capitalize(name)}<span class="txn-detail">"'s snapshot"</span>{number}
+            </span>
+        }.into_any()
+    }))
 }
 
 /// The length of a version's bar, from 0 to 1. All rows share one scale.

@@ -21,7 +21,7 @@ use shardlab_runtime::session::Session;
 use shardlab_sim::SimEventKind;
 
 /// An older audit is no longer drawn.
-const AUDIT_HISTORY: Duration = Duration(1_000_000);
+const AUDIT_HISTORY: Duration = Duration::seconds(1);
 const MAX_SCANNED_EVENTS: u32 = 500;
 /// Only the end of a replica's log is searched, since the picture follows a recent transfer.
 const MAX_SCANNED_ENTRIES: u64 = 500;

@@ -104,6 +104,8 @@ pub(super) fn step(kind: &BankEventKind) -> Option<StepLabel> {
     let (label, lock): (String, _) = match kind {
         BankEventKind::Prepared => ("prepared".into(), Some(LockChange::Acquired)),
         BankEventKind::InDoubt => ("in doubt".into(), Some(LockChange::InDoubt)),
+        // A debit and a credit on one shard cancel out.
+        BankEventKind::Applied { delta: 0, .. } => ("apply".into(), Some(LockChange::Released)),
         BankEventKind::Applied { delta, .. } => {
             (format!("apply {delta:+}"), Some(LockChange::Released))
         }

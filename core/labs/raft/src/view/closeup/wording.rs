@@ -71,8 +71,8 @@ pub(super) fn entry_kind(entry: &Entry<Kv>) -> &'static str {
         EntryData::Noop => "no-op",
         EntryData::Members(_) => "voters",
         EntryData::Command(batch) => match &batch.ops[..] {
-            [op] if op.kind.is_read() => "read",
-            [_] => "write",
+            [op] if op.kind.is_read() => "get",
+            [_] => "put",
             _ => "batch",
         },
     }

@@ -150,7 +150,9 @@ impl Storage {
         let epoch = self.cluster_map.epoch;
         let policy = &mut self.batch_retransmission;
         for (&request_id, offer) in &mut self.cleanup.in_flight {
-            for owner in offer.transmission.repeat_to(&offer.unconfirmed_owners, policy, ctx.now) {
+            for owner in
+                offer.transmission.retransmit_to(&offer.unconfirmed_owners, policy, ctx.now)
+            {
                 ctx.send(owner, Message::Offer { request_id, epoch, keys: offer.keys.clone() });
             }
         }

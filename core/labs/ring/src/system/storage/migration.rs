@@ -207,7 +207,7 @@ impl Storage {
         for (&to, stream) in &mut self.streams {
             for (&request_id, in_flight) in &mut stream.in_flight {
                 let policy = &mut self.batch_retransmission;
-                for to in in_flight.transmission.repeat_to(&[to], policy, ctx.now) {
+                for to in in_flight.transmission.retransmit_to(&[to], policy, ctx.now) {
                     let batch = in_flight.batch.clone();
                     let records = self.recent_writes.records_for(&batch);
                     ctx.send(to, Message::Batch { request_id, epoch, batch, records });

@@ -25,7 +25,8 @@ pub(super) type ResendQueues = BTreeMap<NodeId, VecDeque<u32>>;
 pub(super) struct Transmission {
     first_sent_at: Time,
     pub(super) last_sent_at: Time,
-    /// A repeated message gives no delay sample, because it is unknown which copy a reply answers.
+    /// A repeated message gives the congestion window no delay sample, because it is unknown which
+    /// copy a reply answers.
     pub(super) was_repeated: bool,
 }
 
@@ -35,7 +36,7 @@ impl Transmission {
     }
 
     /// The `peers` that get another copy now, which is charged to their budgets.
-    pub(super) fn repeat_to(
+    pub(super) fn retransmit_to(
         &mut self,
         peers: &[NodeId],
         policy: &mut RetransmissionPolicy,

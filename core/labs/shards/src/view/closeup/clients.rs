@@ -9,10 +9,12 @@ use alloc::format;
 use alloc::string::String;
 use serde::Serialize;
 use shardlab_base::{Duration, NodeId, Time};
+use shardlab_runtime::client::OpKind;
 use shardlab_runtime::client::display::{format_operation, format_outcome};
 use shardlab_runtime::client::{ClientEvent, Invocation, Op, Outcome};
 use shardlab_runtime::lab::TraceEvent;
 use shardlab_sim::SimEventKind;
+use shardlab_storage::Item;
 use shardlab_storage::{Key, Value};
 
 /// The period over which the key line counts requests.
@@ -53,36 +55,45 @@ struct TracedEvent<'s> {
     event: &'s ClientEvent,
 }
 
-/// Formats an operation with any generated value replaced by its short form.
-pub(super) fn short_operation(operation: &Op) -> String {
-    let mut shortened = operation.clone();
-    for value in shortened.value.iter_mut().chain(&mut shortened.expected) {
-        if matches!(value, Value::Filler { .. }) {
-            *value = Value::Text(short_value(value).into());
+impl Scene<'_> {
+    /// Formats an operation with any generated value replaced by its short form.
+    pub(super) fn short_operation(&self, operation: &Op) -> String {
+        if self.hides_values && operation.kind == OpKind::Put {
+            return format!("put {}", operation.key.text());
+        }
+        let mut shortened = operation.clone();
+        for value in shortened.value.iter_mut().chain(&mut shortened.expected) {
+            if matches!(value, Value::Filler { .. }) {
+                *value = Value::Text(short_value(value).into());
+            }
+        }
+        format_operation(&shortened)
+    }
+
+    fn short_invocation(&self, invocation: &Invocation) -> String {
+        self.short_operation(&Op {
+            kind: invocation.kind,
+            key: invocation.key.clone(),
+            value: invocation.value.clone(),
+            expected: invocation.expected.clone(),
+        })
+    }
+
+    pub(super) fn short_item(&self, item: &Item) -> String {
+        let key = item.key.text();
+        if self.hides_values { key.into() } else { format!("{key} = {}", short_value(&item.value)) }
+    }
+
+    pub(super) fn short_outcome(&self, outcome: &Outcome) -> String {
+        match outcome {
+            Outcome::Found(_) if self.hides_values => "found".into(),
+            Outcome::Found(item) => self.short_item(item),
+            Outcome::Written(_) => "OK".into(),
+            Outcome::Absent => "not found".into(),
+            other => format_outcome(other),
         }
     }
-    format_operation(&shortened)
-}
 
-fn short_invocation(invocation: &Invocation) -> String {
-    short_operation(&Op {
-        kind: invocation.kind,
-        key: invocation.key.clone(),
-        value: invocation.value.clone(),
-        expected: invocation.expected.clone(),
-    })
-}
-
-pub(super) fn short_outcome(outcome: &Outcome) -> String {
-    match outcome {
-        Outcome::Found(item) => format!("{} = {}", item.key.text(), short_value(&item.value)),
-        Outcome::Written(_) => "OK".into(),
-        Outcome::Absent => "not found".into(),
-        other => format_outcome(other),
-    }
-}
-
-impl Scene<'_> {
     /// The recent events of this store's clients, newest first.
     fn client_events(&self) -> impl Iterator<Item = TracedEvent<'_>> {
         let trace = self.session.trace();
@@ -136,14 +147,14 @@ impl Scene<'_> {
         let state = match completion {
             None => RequestState::Waiting,
             Some((_, outcome)) if outcome.is_failure(invocation.kind) => {
-                RequestState::Failed(short_outcome(outcome))
+                RequestState::Failed(self.short_outcome(outcome))
             }
             Some((at, outcome)) => RequestState::Answered {
-                answer: short_outcome(outcome),
+                answer: self.short_outcome(outcome),
                 latency: at.since(invoked_at),
             },
         };
-        let text = short_invocation(invocation);
+        let text = self.short_invocation(invocation);
         let shard = self.latest.shard(&invocation.key).0;
         Some(LatestRequest { text, shard, redirects, timeouts, state })
     }
@@ -153,7 +164,7 @@ impl Scene<'_> {
         let text = self.client_events().find_map(|traced| {
             let ClientEvent::Invoked(invocation) = traced.event else { return None };
             let is_match = invocation.op == op && self.latest.shard(&invocation.key) == shard;
-            is_match.then(|| short_invocation(invocation))
+            is_match.then(|| self.short_invocation(invocation))
         });
         text.unwrap_or_else(|| format!("request {op}"))
     }

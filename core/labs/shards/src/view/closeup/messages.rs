@@ -1,8 +1,7 @@
 //! The messages in flight that concern routing and migration. Raft's own messages and fruitless
 //! polls are left out, because they would bury the few that change the picture.
 
-use super::clients::{short_operation, short_outcome};
-use super::{MAX_GROUPS, MAX_SEARCHED_EVENTS, Scene, short_value};
+use super::{MAX_GROUPS, MAX_SEARCHED_EVENTS, Scene};
 use crate::Process;
 use crate::system::chunk::MigrationChunk;
 use crate::system::message::{Message, ShardingMessage};
@@ -65,23 +64,6 @@ struct Addressing {
     shard: Option<u16>,
 }
 
-/// Names the chunk's first keys. `None` if it carries neither keys nor the handoff.
-fn describe_chunk(chunk: &MigrationChunk) -> Option<String> {
-    let items = &chunk.batch.items;
-    let named = items.iter().take(MAX_NAMED_KEYS);
-    let mut parts: Vec<String> =
-        named.map(|item| format!("{} = {}", item.key.text(), short_value(&item.value))).collect();
-    if items.len() > MAX_NAMED_KEYS {
-        parts.push(format!("+ {} more", items.len() - MAX_NAMED_KEYS));
-    }
-    let keys = parts.join(", ");
-    match chunk.handoff {
-        Some(_) if keys.is_empty() => Some("handover".into()),
-        Some(_) => Some(format!("handover: {keys}")),
-        None => (!keys.is_empty()).then_some(keys),
-    }
-}
-
 impl Scene<'_> {
     /// The messages between two different cards. `clients` lists the clients that are drawn.
     pub(super) fn messages(&self, clients: &[NodeId]) -> Vec<TravellingMessage> {
@@ -135,7 +117,7 @@ impl Scene<'_> {
         if !self.view.cluster.contains(envelope.from) {
             return None;
         }
-        let text = Self::describe(envelope.message)?;
+        let text = self.describe(envelope.message)?;
         let addressing = self.addressing(envelope.message);
         let from = self.endpoint(envelope.from, addressing.from, clients)?;
         let to = self.endpoint(envelope.to, addressing.to, clients)?;
@@ -152,16 +134,32 @@ impl Scene<'_> {
         })
     }
 
+    /// Names the chunk's first keys. `None` if it carries neither keys nor the handoff.
+    fn describe_chunk(&self, chunk: &MigrationChunk) -> Option<String> {
+        let items = &chunk.batch.items;
+        let named = items.iter().take(MAX_NAMED_KEYS);
+        let mut parts: Vec<String> = named.map(|item| self.short_item(item)).collect();
+        if items.len() > MAX_NAMED_KEYS {
+            parts.push(format!("+ {} more", items.len() - MAX_NAMED_KEYS));
+        }
+        let keys = parts.join(", ");
+        match chunk.handoff {
+            Some(_) if keys.is_empty() => Some("handover".into()),
+            Some(_) => Some(format!("handover: {keys}")),
+            None => (!keys.is_empty()).then_some(keys),
+        }
+    }
+
     /// Returns `None` for a message that is not drawn.
-    fn describe(message: &Message) -> Option<String> {
+    fn describe(&self, message: &Message) -> Option<String> {
         Some(match message {
-            Message::Request(_, request) => short_operation(&request.operation),
-            Message::Forward(forwarded) => short_operation(&forwarded.request.operation),
-            Message::Response { outcome, .. } => short_outcome(outcome),
+            Message::Request(_, request) => self.short_operation(&request.operation),
+            Message::Forward(forwarded) => self.short_operation(&forwarded.request.operation),
+            Message::Response { outcome, .. } => self.short_outcome(outcome),
             Message::NotLeader { .. } => "not the leader".into(),
             Message::NotServed { .. } => "not served here".into(),
             Message::Fetch { key, .. } => format!("fetch {}", key.text()),
-            Message::Sharding(ShardingMessage::Chunk(chunk)) => describe_chunk(chunk)?,
+            Message::Sharding(ShardingMessage::Chunk(chunk)) => self.describe_chunk(chunk)?,
             Message::Sharding(ShardingMessage::MigrationComplete { .. }) => "all received".into(),
             Message::Sharding(ShardingMessage::GetConfigurations { latest_only: true, .. }) => {
                 "newer map?".into()

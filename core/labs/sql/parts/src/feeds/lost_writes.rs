@@ -64,7 +64,10 @@ impl LostWrites {
     /// Remembers a commit that its client was told about, if the copy lacks it so far.
     pub(super) fn on_acknowledged(&mut self, trace: &TxnTrace, progress: &Progress) {
         let (Some(txn), Some(commit)) = (trace.txn, &trace.commit) else { return };
-        if self.is_missing(txn, commit, progress) {
+        // A shard that acknowledges early has yet to show whether it wrote to the source.
+        let may_be_missing =
+            progress.promotion.is_none() && commit.timestamp > progress.cursor.position;
+        if may_be_missing || self.is_missing(txn, commit, progress) {
             Rc::make_mut(&mut self.acknowledged).insert(txn, commit.clone());
         }
     }

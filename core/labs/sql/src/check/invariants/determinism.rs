@@ -187,7 +187,8 @@ impl StatementText {
     fn may_generate_values(&self, statement: &Statement, catalog: &Catalog) -> bool {
         let has_identity = |name: &str| {
             let table = catalog.table(name);
-            table.is_some_and(|table| table.columns.iter().any(|column| column.is_identity))
+            table
+                .is_some_and(|table| table.columns.iter().any(|column| column.has_volatile_default))
         };
         let sets_generated_default = |table: &Table| {
             let mut actions =

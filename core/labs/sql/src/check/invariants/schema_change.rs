@@ -253,7 +253,7 @@ impl SchemaChange {
             // A generated column is recomputed, and any other new column gets its default.
             match found.map_or(Source::Unpredictable, |traced| traced.source.clone()) {
                 Source::Converted(_) if column.generated.is_some() => Source::Added,
-                Source::Added if column.is_identity => Source::Unpredictable,
+                Source::Added if column.has_volatile_default => Source::Unpredictable,
                 Source::Added if column.generated.is_none() => column
                     .default_value(&self.settings, &MemoryBudget::new(self.settings.memory_limit))
                     .map_or(Source::Unpredictable, |value| {

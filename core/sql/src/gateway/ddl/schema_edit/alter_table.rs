@@ -189,7 +189,7 @@ impl SchemaEdit<'_, '_> {
     /// The value of a new column, if it is valid and the same in all rows.
     fn uniform_default(&self, table: &Table, position: usize) -> Option<Value> {
         let (column, settings) = (&table.columns[position], &self.cx.settings());
-        if column.is_identity || column.generated.is_some() {
+        if column.has_volatile_default || column.generated.is_some() {
             return None;
         }
         let default = column.default_value(settings, &self.cx.session.memory).ok()?;

@@ -161,7 +161,7 @@ impl SchemaEdit<'_, '_> {
         };
         self.cx.session.memory.charge(column.default.expr.literal().map_or(0, value_bytes))?;
         // Despite its name, this flag marks every default that differs in each row.
-        column.is_identity = has_volatile_call(&column.default.expr);
+        column.has_volatile_default = has_volatile_call(&column.default.expr);
         Ok(())
     }
 

@@ -60,7 +60,10 @@ impl Scene<'_> {
         match table.sharding.rule.declared() {
             _ if layout.shard_count() == 1 => String::new(),
             _ if !own.is_empty() => own.join(" or "),
-            ShardingRule::Reference { .. } => "copy on every shard".into(),
+            ShardingRule::Reference { .. } => {
+                let name = self.options.chosen.shard_name.unwrap_or("shard");
+                format!("copy on every {}", name.to_lowercase())
+            }
             ShardingRule::Unsharded => "not sharded".into(),
             _ if self.shows_hashes(table) => {
                 let share = HASH_SCALE / layout.shard_count();

@@ -10,7 +10,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::session::{ActivityBucket, Session};
 
 /// A beat often stops just before a change. The bucket that ends with that change counts as past.
-const LOOKAHEAD: Duration = Duration(10_000);
+const LOOKAHEAD: Duration = Duration::millis(10);
 
 /// A bucket without answers repeats the latency of an earlier one for less than this long.
 const MAX_LATENCY_AGE: Duration = Duration::millis(250);
