@@ -8,7 +8,6 @@
 //! cursor. `fork` saves the scenario as a branch to which `switch_branch` returns.
 
 use shardlab::LABS;
-use shardlab::base::Role;
 use shardlab::session::*;
 
 mod admin_commands;
