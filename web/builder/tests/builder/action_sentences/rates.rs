@@ -14,8 +14,8 @@ fn a_fault_is_not_blamed_for_an_earlier_collapse() {
                  workload 80/s, from 500ms, 200 clients, \
                  setup \"create table t (id int primary key); insert into t values (1)\", \
                  \"select id from t where id = 1\"\n";
-    // The retries have stopped all work by 1.5 s.
-    let sentence = report(&run(storm, "at 2s crash gateway\nend 4s"), 0).sentence;
+    // The retries have stopped all work by 2 s.
+    let sentence = report(&run(storm, "at 3s crash gateway\nend 5s"), 0).sentence;
     assert!(!sentence.contains("Throughput fell"), "{sentence}");
 }
 
