@@ -98,7 +98,7 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
         lab.ctx.window.key(key)?;
     }
     let script = "const cell = document.activeElement;
-        return `${cell.closest('[data-card]').dataset.card}: ${cell.getAttribute('aria-label')}`";
+        return `${cell.closest('[data-card]').dataset.card}: ${cell.title}`";
     let focused = lab.ctx.window.run(script, &[])?;
     let focused = focused.as_str().unwrap_or_default();
     ensure(

@@ -167,7 +167,7 @@ fn tile_contents(tile: ReadSignal<Tile>) -> AnyView {
 }
 
 /// A tile in a row, which is a button while it has something to select. The arrow keys lead to it
-/// from its node.
+/// from its node. A button is named by its visible text, so that voice control can reach it.
 fn cell(player: Player, tile: ReadSignal<Tile>) -> AnyView {
     let description = move || tile.read().description.clone();
     let is_button = Memo::new(move |_| tile.read().selects.is_some());
@@ -185,7 +185,7 @@ fn cell(player: Player, tile: ReadSignal<Tile>) -> AnyView {
         <span class="board-tile" data-look=move || tile.read().look
             role=move || if is_button.get() { Some("button") } else { description().map(|_| "img") }
             tabindex=move || is_button.get().then_some("-1") aria-pressed=is_pressed
-            aria-label=description title=description data-evidence=move || tile.read().is_highlighted
+            aria-label=move || description().filter(|_| !is_button.get()) title=description data-evidence=move || tile.read().is_highlighted
             style=("--hue", move || color(tile.read().hue.as_deref()))
             on:click=move |_| select()
             on:keydown=move |event: KeyboardEvent| if consume_press(&event) { select() }>

@@ -68,7 +68,7 @@ fn stretch(
 fn around_focus(last: u64, focus: u64, capacity: u64) -> Vec<Option<u64>> {
     let newest = |count: u64| last.saturating_sub(count - 1).max(1)..=last;
     let focus_count = capacity.div_ceil(2);
-    let focus_start = focus.saturating_sub((focus_count / 2).max(2)).max(1);
+    let focus_start = focus.saturating_sub((focus_count / 2).max(2).min(focus_count - 1)).max(1);
     if focus_start >= *newest(capacity).start() {
         return newest(capacity).map(Some).collect();
     }
