@@ -40,10 +40,16 @@ impl<A: App> Machine for Host<A> {
         self.timers.set_now(ctx.now);
         // `applied_outputs` holds only the outputs of the commands applied in the current step.
         self.applied_outputs.clear();
+        self.applied_count = 0;
         match input {
             Input::Message { from, message } => self.on_envelope(from, &message, ctx),
             Input::Timer(Timer::Tick) => self.on_tick(ctx),
             Input::Timer(Timer::Flush) => self.outbox.flush_due = true,
+            Input::Timer(Timer::Apply) => {
+                for group in core::mem::take(&mut self.apply_backlog) {
+                    self.step_group(group, ctx, |_, _| {});
+                }
+            }
             Input::Timer(Timer::Stored(batch_seq)) => self.on_stored(batch_seq, ctx),
             Input::Request { id, request } => self.on_request(id, request, ctx),
             // The disk state is unknown until recovery runs.

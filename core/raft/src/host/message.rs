@@ -110,12 +110,15 @@ pub enum Timer {
     Flush,
     /// The batched write with this sequence number is durable.
     Stored(u32),
+    /// Some groups have committed entries left to apply.
+    Apply,
 }
 
 tagged!(Timer {
     0 Tick,
     1 Flush,
     2 Stored(payload),
+    3 Apply,
 });
 
 /// An operation that a caller asks of a host.

@@ -59,7 +59,7 @@ use super::membership::ReplicaId;
 use super::node::{Node, NodeContext};
 use super::{Durable as RaftDurable, Membership};
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use outbox::{NodeWriteId, Outbox};
@@ -180,10 +180,17 @@ pub struct Host<A: App> {
     outbox: Outbox<A>,
     /// Outputs of the commands applied in this step, in order.
     applied_outputs: VecDeque<AppliedCommand<A::Output>>,
+    /// The number of entries that this step has applied.
+    applied_count: usize,
+    /// The groups with committed entries that had to wait for a later step.
+    apply_backlog: BTreeSet<GroupId>,
     /// Groups with the same initial members share one config, for cache locality.
     config_cache: Vec<Rc<RaftConfig>>,
 }
 
+/// A step cannot be interrupted, and a replica that restarts may have thousands of entries to apply.
+/// It continues in further steps, as a server's apply thread would work beside its message loop.
+pub const MAX_APPLIED_PER_STEP: usize = 128;
 /// Bounds the linear search of `Host::config_cache`.
 const MAX_CACHED_CONFIGS: usize = 64;
 
@@ -203,6 +210,8 @@ impl<A: App> Host<A> {
             peers: Peers::default(),
             outbox: Outbox::default(),
             applied_outputs: VecDeque::new(),
+            applied_count: 0,
+            apply_backlog: BTreeSet::new(),
             config_cache: Vec::new(),
         };
         host.timers.set_now(ctx.now);
@@ -309,7 +318,11 @@ impl<A: App> Host<A> {
             replica.node_mut().begin_batch();
             let result = action(replica.node_mut(), node_ctx);
             if replica.node().has_unapplied() {
-                apply(group, replica, &mut self.applied_outputs);
+                let budget = MAX_APPLIED_PER_STEP - self.applied_count;
+                self.applied_count += apply(group, replica, budget, &mut self.applied_outputs);
+                if replica.node().has_unapplied() {
+                    self.apply_backlog.insert(group);
+                }
             }
             let max_log_age =
                 self.config.max_log_age.filter(|_| now > self.config.log_age_applies_after);
@@ -377,6 +390,9 @@ impl<A: App> Host<A> {
         let next_deadline = self.next_deadline();
         // Arm first: effects emitted after a write wait for it to be durable.
         self.timers.arm_host_timer(next_deadline, ctx);
+        if !self.apply_backlog.is_empty() {
+            ctx.set_timer(Timer::Apply, Duration::ZERO);
+        }
         if !self.outbox.defer_flush(self.config.linger, ctx) {
             self.outbox.flush(self.incarnation, ctx);
         }
@@ -394,19 +410,21 @@ impl<A: App> Host<A> {
     }
 }
 
-/// Applies committed entries. Not inlined, because most steps are heartbeats with nothing to apply.
+/// Applies up to `budget` committed entries, and returns their number. Not inlined, because most
+/// steps are heartbeats with nothing to apply.
 #[inline(never)]
 fn apply<A: App>(
     group: GroupId,
     replica: &mut Replica<A>,
+    budget: usize,
     applied: &mut VecDeque<AppliedCommand<A::Output>>,
-) {
+) -> usize {
     replica.restore_from_snapshot();
-    while let Some(AppliedEntry { entry_id, output }) = replica.apply_next() {
-        if let Some(output) = output {
-            applied.push_back(AppliedCommand { group, entry_id, output });
-        }
+    for count in 0..budget {
+        let Some(AppliedEntry { entry_id, output }) = replica.apply_next() else { return count };
+        applied.extend(output.map(|output| AppliedCommand { group, entry_id, output }));
     }
+    budget
 }
 
 /// Routes a node's effects to the outbox and the timer queue. Messages that follow a write wait for
