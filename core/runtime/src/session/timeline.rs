@@ -390,7 +390,7 @@ impl Timeline {
     fn reclaim_memory(&mut self, script: &Script) -> Option<MemoryPause> {
         let (budget, now) = (script.limits.memory?, self.frontier.now());
         budget.pause_if_exceeded(now)?;
-        self.checkpoints.shrink_to_minimum(self.playhead());
+        self.checkpoints.shrink(self.playhead(), || budget.pause_if_exceeded(now).is_some());
         budget.pause_if_exceeded(now)?;
         if self.loader.take().is_some() {
             self.trace.refuse_requests();

@@ -169,21 +169,24 @@ fn a_paused_run_goes_on_without_an_edit_once_memory_is_freed() {
 }
 
 #[test]
-fn growing_data_does_not_displace_the_recent_checkpoints() {
-    let budget = MemoryBudget {
-        bytes_in_use: || BYTES_IN_USE.get(),
-        checkpoint_bytes: 1_000,
-        total_bytes: usize::MAX,
-    };
-    let mut session = open_at(seconds(30), Limits { memory: Some(budget), ..Limits::INTERACTIVE });
-    let count_before = session.timeline().checkpoints().len();
-    for second in 31..=35 {
-        BYTES_IN_USE.set(BYTES_IN_USE.get() + 2 * budget.checkpoint_bytes);
-        session.seek(seconds(second));
-        settle(&mut session);
-        assert!(session.timeline().checkpoints().len() > MIN_CHECKPOINTS + 1, "at {second} s");
+fn a_short_rewind_replays_few_events_although_checkpoints_exceed_their_budget() {
+    // Each reading finds more memory in use, whatever has been evicted.
+    let bytes_in_use = || BYTES_IN_USE.replace(BYTES_IN_USE.get() + 2_000);
+    let budget = MemoryBudget { bytes_in_use, checkpoint_bytes: 1_000, total_bytes: usize::MAX };
+    let text = "sql 4 shards, 3 replicas\nworkload tpcc, 4 warehouses, 100/s, 32 clients\n\
+                at 6s crash n1\nat 7s restart n1\nend never\n";
+    let limits = Limits { memory: Some(budget), ..Limits::INTERACTIVE };
+    let mut session = Session::open_incremental(shardlab::LABS, text).with_limits(limits);
+    session.seek(seconds(14));
+    settle(&mut session);
+    assert!(session.event_count() > 200_000 && session.timeline().checkpoints().len() < 16);
+    for second in 4..14 {
+        let mut rewound = session.clone();
+        rewound.seek(seconds(second));
+        settle(&mut rewound);
+        let replayed = rewound.simulated_event_count() - session.simulated_event_count();
+        assert!(replayed <= 90_000, "a rewind to {second} s replays {replayed} events");
     }
-    assert!(session.timeline().checkpoints().len() < count_before);
 }
 
 #[test]

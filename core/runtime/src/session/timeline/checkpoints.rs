@@ -11,16 +11,11 @@
 //! only the allocator can tell what they cost. The memory in use with the fewest checkpoints is the
 //! *baseline*. Checkpoints are evicted when the total exceeds the baseline plus their budget.
 //!
-//! The allocator cannot tell checkpoints from the user's data, so the baseline goes out of date as
-//! the tables grow. Discarding nearly all checkpoints to measure it again would make the next
-//! rewind slow. Eviction therefore stops at a *reserve* of a dozen recent checkpoints and an older
-//! one, and evicts one more to learn the *price* of a recent one. If the recent ones fit in three
-//! quarters of the budget at that price, all memory beyond those three quarters becomes the new
-//! baseline.
-//!
-//! For example, the budget is 80 MB, and evicting one of twelve frees 2 MB and leaves 300 MB in
-//! use. Twelve cost about 24 MB, which is less than 60 MB, so the rest stay. The baseline becomes
-//! 240 MB, and eviction resumes at 320 MB.
+//! A short rewind must stay quick even when checkpoints are expensive, as they are after a replica
+//! has restarted and no longer shares its rows with earlier states. A checkpoint is therefore
+//! *essential* if a rewind of up to ten seconds would replay more than 80,000 events without it.
+//! Essential checkpoints count toward the baseline, and go only if the whole program runs out of
+//! memory, or if there are more of them than the limit on all checkpoints.
 //!
 //! Invariant: the first checkpoint is the initial state and is never removed, so every moment of
 //! the run can be reached.
@@ -30,6 +25,7 @@ use crate::session::limits::MemoryBudget;
 use crate::session::run::Run;
 use crate::session::script::Script;
 use alloc::vec::Vec;
+use core::ops::Range;
 use shardlab_base::{Duration, Time};
 
 /// Most checkpoints kept per run.
@@ -50,12 +46,9 @@ const NEAR_DURATION: Duration = Duration::seconds(60);
 /// A distant checkpoint shares little with any other, and so costs a whole state. An endless run
 /// keeps only this many, or its memory would grow for hours as its checkpoints drift apart.
 const MAX_DISTANT_CHECKPOINTS: usize = 4;
-/// A checkpoint is *recent* if it is no further than this from the playhead.
-const RECENT_DURATION: Duration = Duration::seconds(12);
-/// The recent checkpoints in the reserve: about one for each second of `RECENT_DURATION`.
-const RESERVED_RECENT_CHECKPOINTS: usize = 12;
-/// An older checkpoint holds its own Raft logs and snapshots, and may cost as much as ten recent ones.
-const RESERVED_OLDER_CHECKPOINTS: usize = 1;
+/// A rewind by up to `SHORT_REWIND` replays at most `MAX_SHORT_REPLAY` events.
+const SHORT_REWIND: Duration = Duration::seconds(10);
+const MAX_SHORT_REPLAY: u64 = 2 * MAX_SPACING;
 
 /// Saved states of one run, oldest first.
 #[derive(Clone, Debug)]
@@ -83,12 +76,16 @@ impl Focus {
     }
 
     fn is_distant(self, run: &Run) -> bool {
-        self.is_further_than(NEAR_DURATION, run)
+        let is_far = |position: Position| position.at.0.abs_diff(run.now().0) > NEAR_DURATION.0;
+        is_far(self.playhead) && is_far(self.newest)
     }
 
-    fn is_further_than(self, duration: Duration, run: &Run) -> bool {
-        let is_far = |position: Position| position.at.0.abs_diff(run.now().0) > duration.0;
-        is_far(self.playhead) && is_far(self.newest)
+    fn is_essential(self, candidate: &Candidate<'_>) -> bool {
+        let Range { start, end } = candidate.period;
+        let may_rewind_into =
+            |position: Position| start <= position.at && position.at < end + SHORT_REWIND;
+        candidate.gap > MAX_SHORT_REPLAY
+            && (may_rewind_into(self.playhead) || may_rewind_into(self.newest))
     }
 }
 
@@ -131,9 +128,9 @@ impl Checkpoints {
         }
     }
 
-    /// Frees as much memory as possible while seeks near `playhead` remain practical.
-    pub(super) fn shrink_to_minimum(&mut self, playhead: Position) {
-        while self.runs.len() > MIN_CHECKPOINTS {
+    /// Evicts checkpoints for as long as `is_short_of_memory`, the essential ones last.
+    pub(super) fn shrink(&mut self, playhead: Position, is_short_of_memory: impl Fn() -> bool) {
+        while self.runs.len() > MIN_CHECKPOINTS && is_short_of_memory() {
             self.evict(Focus { playhead, newest: playhead });
         }
     }
@@ -153,36 +150,20 @@ impl Checkpoints {
         }
     }
 
-    /// Evicts the checkpoints outside the reserve first, and the reserve only if it is expensive.
+    /// Evicts checkpoints until the rest fit their budget, or are essential.
     fn enforce_budget(&mut self, memory: MemoryBudget, focus: Focus) {
         let max_bytes = self.baseline_bytes.saturating_add(memory.checkpoint_bytes);
-        let reserve_bytes = memory.checkpoint_bytes / 4 * 3;
-        let is_recent = |run: &Run| !focus.is_further_than(RECENT_DURATION, run);
-        while self.runs.len() > MIN_CHECKPOINTS && (memory.bytes_in_use)() > max_bytes {
-            let recent = self.candidates().filter(|candidate| is_recent(candidate.run));
-            let recent_indexes: Vec<usize> = recent.map(|candidate| candidate.index).collect();
-            let older_count = self.candidates().count() - recent_indexes.len();
-            if older_count > RESERVED_OLDER_CHECKPOINTS {
-                self.evict_among(focus, |run| !is_recent(run));
-            } else if recent_indexes.len() > RESERVED_RECENT_CHECKPOINTS {
-                self.evict_among(focus, is_recent);
-            } else if let Some(&earliest) = recent_indexes.first() {
-                // The earliest shares the least with its predecessor, so it shows the full price.
-                let bytes_before = (memory.bytes_in_use)();
-                self.runs.remove(earliest);
-                let bytes_after = (memory.bytes_in_use)();
-                let price = bytes_before.saturating_sub(bytes_after);
-                if price.saturating_mul(recent_indexes.len()) <= reserve_bytes {
-                    self.baseline_bytes = bytes_after.saturating_sub(reserve_bytes);
-                    break;
-                }
-            } else {
-                self.evict(focus);
+        loop {
+            let is_minimal = self.runs.len() <= MIN_CHECKPOINTS
+                || self.candidates().all(|candidate| focus.is_essential(&candidate));
+            if is_minimal {
+                self.baseline_bytes = (memory.bytes_in_use)();
+                self.spacing = MIN_GAP;
             }
-        }
-        if self.runs.len() <= MIN_CHECKPOINTS {
-            self.baseline_bytes = (memory.bytes_in_use)();
-            self.spacing = MIN_GAP;
+            if is_minimal || (memory.bytes_in_use)() <= max_bytes {
+                return;
+            }
+            self.evict(focus);
         }
     }
 
@@ -200,18 +181,16 @@ impl Checkpoints {
         }
     }
 
-    fn evict(&mut self, focus: Focus) {
-        self.evict_among(focus, |_| true);
-    }
-
     /// Evicts the checkpoint that leaves the smallest gap in relation to its distance from `focus`.
-    fn evict_among(&mut self, focus: Focus, is_eligible: impl Fn(&Run) -> bool) {
+    /// That is an essential one only if there is no other.
+    fn evict(&mut self, focus: Focus) {
         let scaled_gap = |candidate: &Candidate<'_>| {
             let distance = focus.distance_to(candidate.run);
             candidate.gap * DOUBLING_DISTANCE / (DOUBLING_DISTANCE + distance)
         };
-        let eligible = self.candidates().filter(|candidate| is_eligible(candidate.run));
-        if let Some(candidate) = eligible.min_by_key(scaled_gap) {
+        let worth =
+            |candidate: &Candidate<'_>| (focus.is_essential(candidate), scaled_gap(candidate));
+        if let Some(candidate) = self.candidates().min_by_key(worth) {
             let (index, gap) = (candidate.index, scaled_gap(&candidate));
             self.runs.remove(index);
             self.spacing = (gap / 2).clamp(MIN_GAP, MAX_SPACING);
@@ -223,6 +202,7 @@ impl Checkpoints {
         (1..).zip(self.runs.windows(3)).map(|(index, window)| Candidate {
             index,
             run: &window[1],
+            period: window[1].now()..window[2].now(),
             gap: window[2].progress().abs_diff(window[0].progress()),
         })
     }
@@ -232,6 +212,8 @@ impl Checkpoints {
 struct Candidate<'c> {
     index: usize,
     run: &'c Run,
+    /// The times at which a seek starts from this checkpoint.
+    period: Range<Time>,
     /// The distance between its two neighbors.
     gap: u64,
 }
