@@ -18,11 +18,12 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::cell::OnceCell;
 use core::ops::Range;
 use shardlab_sql_query::catalog::Table;
 use shardlab_sql_query::executor::{PhysicalExpr, RowFlow};
 use shardlab_sql_query::storage::{
-    Chunk, RowSource, RowStorage, RowVisitor, ScanRole, StoredRow, TableScan,
+    Chunk, RowSource, RowStorage, RowVisitor, ScanRole, StoredRow, TableScan, overlay_chunks,
 };
 use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::{Row, SqlResult, Value};
@@ -55,7 +56,14 @@ impl Overlay {
 
 /// Overlays by table name.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Overlays(BTreeMap<String, Rc<Overlay>>);
+pub(super) struct Overlays(BTreeMap<String, OverlaidTable>);
+
+#[derive(Clone, Debug)]
+struct OverlaidTable {
+    overlay: Rc<Overlay>,
+    /// The table's chunks with the overlay merged in, once a vectorized scan has asked for them.
+    chunks: OnceCell<Vec<Rc<Chunk>>>,
+}
 
 impl Overlays {
     pub(super) fn contains(&self, table: &str) -> bool {
@@ -76,7 +84,7 @@ impl Overlays {
                 Rc::make_mut(&mut overlay).set(*row_id, row.as_deref());
             }
         }
-        self.0.insert(table.name.clone(), overlay);
+        self.0.insert(table.name.clone(), OverlaidTable { overlay, chunks: OnceCell::new() });
     }
 }
 
@@ -116,7 +124,7 @@ impl<'s> ReadView<'s> {
         Some(TableReadView {
             time_range: ALL_PARTITIONS,
             partition,
-            overlay: self.overlays.0.get(table).map(Rc::as_ref),
+            overlay: self.overlays.0.get(table).map(|overlaid| &*overlaid.overlay),
         })
     }
 }
@@ -134,9 +142,22 @@ impl RowSource for ReadView<'_> {
     }
 
     fn chunks(&self, table: &str) -> Option<&[Rc<Chunk>]> {
-        // The columnar copy holds the latest committed rows, so it is of no use under an overlay.
-        let view = self.table_partition(table)?;
-        if view.overlay.is_some() { None } else { view.partition.chunks() }
+        let base = self.store.partition(table)?.chunks()?;
+        let Some(OverlaidTable { overlay, chunks }) = self.overlays.0.get(table) else {
+            return Some(base);
+        };
+        // During a recheck, the visible rows depend on the role of the scan.
+        if self.recheck_overlays.is_some() {
+            return None;
+        }
+        Some(chunks.get_or_init(|| {
+            let replacements = overlay.partition.rows_from(i64::MIN);
+            overlay_chunks(
+                base,
+                &overlay.hidden_row_ids,
+                replacements.map(|(_, row)| row.into_owned()),
+            )
+        }))
     }
 
     fn min_row_count(&self, table: &str) -> Option<usize> {

@@ -11,8 +11,10 @@
 
 use super::StoredRow;
 use crate::executor::ColumnVector;
+use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::iter;
 use core::ops::Bound;
 use shardlab_sql_value::Row;
 use shardlab_storage::{CowTree, OrderedStore};
@@ -83,6 +85,38 @@ impl Chunk {
     fn last_row_id(&self) -> i64 {
         self.rows.last().map_or(0, StoredRow::row_id)
     }
+}
+
+/// The chunks of a table as a statement sees it, if the rows with the `hidden` IDs give way to
+/// `replacements`, which must be in row ID order. Only the chunks that differ are copied. They have no
+/// vectors, so a scan reads their values from the rows, and stays vectorized in all others.
+pub fn overlay_chunks(
+    base: &[Rc<Chunk>],
+    hidden: &BTreeSet<i64>,
+    replacements: impl Iterator<Item = StoredRow>,
+) -> Vec<Rc<Chunk>> {
+    let mut replacements = replacements.peekable();
+    let mut chunks = Vec::with_capacity(base.len() + 1);
+    let append = |chunks: &mut Vec<_>, rows: &[StoredRow]| {
+        let pieces = rows.chunks(MAX_CHUNK_ROWS);
+        chunks.extend(pieces.map(|rows| Rc::new(Chunk { rows: rows.into(), columns: Vec::new() })));
+    };
+    for chunk in base {
+        let (first, last) = (chunk.first_row_id(), chunk.last_row_id());
+        let mut rows =
+            Vec::from_iter(iter::from_fn(|| replacements.next_if(|row| row.row_id() <= last)));
+        if hidden.range(first..=last).next().is_none() {
+            // These replacements lie in the gap before the chunk.
+            append(&mut chunks, &rows);
+            chunks.push(Rc::clone(chunk));
+        } else {
+            rows.extend(chunk.rows.iter().filter(|row| !hidden.contains(&row.row_id())).cloned());
+            rows.sort_by_cached_key(StoredRow::row_id);
+            append(&mut chunks, &rows);
+        }
+    }
+    append(&mut chunks, &Vec::from_iter(replacements));
+    chunks
 }
 
 impl ChunkCache {
@@ -168,5 +202,26 @@ impl ChunkCache {
             }
             self.chunks.push(Rc::new(Chunk { rows, columns: Vec::new() }));
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shardlab_sql_value::Value;
+
+    #[test]
+    fn an_overlay_shares_the_chunks_that_it_does_not_change() {
+        let row = |id| Row::from([Value::Integer(id)]);
+        let base =
+            [0..10, 10..20, 20..30].map(|ids| Rc::new(Chunk::from_rows(ids.map(row).collect())));
+        let chunks = overlay_chunks(
+            &base,
+            &BTreeSet::from([12, 13]),
+            iter::once(StoredRow::Shared(row(12))),
+        );
+        assert!(Rc::ptr_eq(&chunks[0], &base[0]) && Rc::ptr_eq(&chunks[2], &base[2]));
+        let ids = chunks[1].rows.iter().map(StoredRow::row_id);
+        assert!(ids.eq((10..20).filter(|id| *id != 13)));
     }
 }

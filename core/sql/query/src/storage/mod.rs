@@ -16,7 +16,7 @@ mod tuple;
 mod vendor_hash;
 
 pub use access_path::{AccessPath, IndexRange, ScanRole};
-pub use chunk::Chunk;
+pub use chunk::{Chunk, overlay_chunks};
 pub use layout::{Layout, RangeSplit, Split, SplitRule};
 pub use row_source::{RowSource, RowVisitor, TableScan, row_id};
 pub(crate) use sharding::hash_key;

@@ -1,7 +1,8 @@
 //! Differential tests: vectorized and row-at-a-time execution give identical results and errors.
 
 use shardlab_base::Rng;
-use shardlab_sql::Cluster;
+use shardlab_sql::parse::parse;
+use shardlab_sql::{Cluster, Dialect, Value};
 use shardlab_sql_query::Settings;
 
 const TABLES: &str = "
@@ -432,4 +433,28 @@ fn keys_with_many_prefixes_match_row_execution() {
             ON a.parent_id = b.loose_id AND a.line = b.line",
     ];
     assert_same_results_and_work(PARENTS_AND_ITEMS, &queries.map(String::from));
+}
+
+#[test]
+fn rows_with_other_versions_are_merged_into_the_chunks() {
+    let mut clusters = [0; 2].map(|_| Cluster::new(Settings { shards: 1, ..Settings::default() }));
+    clusters[1].disable_vectorization();
+    let outcomes = clusters.each_mut().map(|cluster| {
+        let setup = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER);
+            INSERT INTO t SELECT i, i % 1000 FROM generate_series(1, 20000) i;
+            BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1 FROM t WHERE id = 1";
+        cluster.run(setup).unwrap();
+        // Another session changes rows after the snapshot, at both ends of a chunk and within one.
+        for change in
+            ["DELETE FROM t WHERE id IN (1, 4096, 20000)", "UPDATE t SET n = -5 WHERE id = 9000"]
+        {
+            cluster.start(1, parse(change, Dialect::Postgres).unwrap().remove(0));
+        }
+        cluster.run("UPDATE t SET n = 1 WHERE id = 9002; DELETE FROM t WHERE id = 9001").unwrap();
+        cluster.run("INSERT INTO t VALUES (0, 1)").unwrap();
+        ["SELECT count(*), sum(n) FROM t", "SELECT id FROM t WHERE n < 2"]
+            .map(|query| cluster.run(query).unwrap().remove(0).rows)
+    });
+    assert_eq!(outcomes[0], outcomes[1]);
+    assert_eq!(outcomes[0][0][0][..], [20_000, 9_990_000 - 1].map(Value::Integer));
 }
