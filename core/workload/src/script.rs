@@ -19,7 +19,7 @@ use crate::{Access, Effects, Isolation, Total};
 use alloc::collections::BTreeSet;
 use alloc::string::{String, ToString};
 use alloc::{format, rc::Rc, vec::Vec};
-use core::fmt::{Display, Write};
+use core::fmt::{self, Display};
 use core::ops::RangeInclusive;
 use shardlab_base::{Rng, Time};
 use shardlab_sql::{Dialect, Value};
@@ -199,7 +199,15 @@ pub(crate) fn text(row: &[Value], column: usize) -> String {
     row.get(column).map_or_default(|value| value.to_text(Dialect::Postgres))
 }
 
-pub(crate) fn integer<T: core::str::FromStr>(row: &[Value], column: usize) -> Step<T> {
+pub(crate) fn integer<T: core::str::FromStr + TryFrom<i64>>(
+    row: &[Value],
+    column: usize,
+) -> Step<T> {
+    if let Some(Value::Integer(number)) = row.get(column)
+        && let Ok(number) = T::try_from(*number)
+    {
+        return Ok(number);
+    }
     parse_integer(&text(row, column))
 }
 
@@ -207,14 +215,17 @@ pub(crate) fn parse_integer<T: core::str::FromStr>(text: &str) -> Step<T> {
     text.parse().or_else(|_| wrong(format!("expected an integer, found `{text}`")))
 }
 
-pub(crate) fn join(items: impl IntoIterator<Item = impl Display>, separator: &str) -> String {
-    let mut joined = String::new();
-    for (position, item) in items.into_iter().enumerate() {
-        if position > 0 {
-            joined.push_str(separator);
+/// The items with `separator` between them. A replay discards most statements unread, so nothing is
+/// formatted until the result is.
+pub(crate) fn join(
+    items: impl IntoIterator<Item = impl Display> + Clone,
+    separator: &'static str,
+) -> impl Display {
+    fmt::from_fn(move |formatter| {
+        for (position, item) in items.clone().into_iter().enumerate() {
+            formatter.write_str(if position > 0 { separator } else { "" })?;
+            item.fmt(formatter)?;
         }
-        // Writing to a string cannot fail.
-        let _ = write!(joined, "{item}");
-    }
-    joined
+        Ok(())
+    })
 }

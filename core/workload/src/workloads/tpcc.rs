@@ -20,6 +20,7 @@ use super::{MixEntry, other_than};
 use crate::script::{Interrupt, Row, Script, Step, first_row, integer, join, text, wrong};
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::{format, string::String, vec::Vec};
+use core::fmt::{Display, from_fn};
 use shardlab_sql::Value;
 
 /// The kinds of request and their weights.
@@ -136,14 +137,15 @@ impl Tpcc {
         for lines in lines.chunk_by(|left, right| left.supplier == right.supplier) {
             stock.extend_from_slice(update_stock(txn, w, d, lines)?);
         }
+        let stock = &stock;
         let values = (1..).zip(&lines).map(|(number, OrderLine { supplier, item, quantity })| {
             // An order's items are distinct, so each has one row in either result.
-            let price = values_for(prices, *item).concat();
-            let info = values_for(&stock, *item).concat();
-            format!(
-                "({w}, {d}, {o}, {number}, {item}, {supplier}, null, {quantity}, \
-                 {quantity} * {price}, '{info}')"
-            )
+            let (price, info) =
+                (join(values_for(prices, *item), ""), join(values_for(stock, *item), ""));
+            from_fn(move |sql| {
+                write!(sql, "({w}, {d}, {o}, {number}, {item}, {supplier}, null, {quantity}, ")?;
+                write!(sql, "{quantity} * {price}, '{info}')")
+            })
         });
         txn.query(format_args!("insert into order_line values {}", join(values, ", ")))?;
         txn.add_to_total(ORDERS, 1);
@@ -191,12 +193,12 @@ fn nurand(txn: &mut Script<'_>, mask: u64, max: u64) -> u64 {
 }
 
 /// The second column of the rows whose first column is `id`.
-fn values_for(rows: &[Row], id: u64) -> Vec<String> {
-    let has_id = |row: &&Row| match row.first() {
+fn values_for(rows: &[Row], id: u64) -> impl Iterator<Item = String> + Clone {
+    let has_id = move |row: &&Row| match row.first() {
         Some(Value::Integer(first)) => *first as u64 == id,
         _ => false,
     };
-    rows.iter().filter(has_id).map(|row| text(row, 1)).collect()
+    rows.iter().filter(has_id).map(|row| text(row, 1))
 }
 
 /// Selects a customer by ID (40 %) or as the median match of a last name (clause 2.5.2.2).
@@ -234,12 +236,16 @@ fn read_prices<'a>(
     if valid < lines.len() { Err(Interrupt::Rollback) } else { Ok(rows) }
 }
 
+/// The branches of a CASE that maps the first number of each pair to the second.
+fn cases(pairs: impl Iterator<Item = (u64, u64)> + Clone) -> impl Display {
+    join(pairs.map(|(key, value)| from_fn(move |sql| write!(sql, "when {key} then {value}"))), " ")
+}
+
 /// Updates the stock for lines with the same supplier.
 fn update_stock<'a>(txn: &mut Script<'a>, w: u64, d: u64, lines: &[OrderLine]) -> Step<&'a [Row]> {
     let supplier = lines[0].supplier;
     let items = join(lines.iter().map(|line| line.item), ", ");
-    let cases =
-        join(lines.iter().map(|line| format!("when {} then {}", line.item, line.quantity)), " ");
+    let cases = cases(lines.iter().map(|line| (line.item, line.quantity)));
     let remote = u8::from(supplier != w);
     // A quantity that would fall below 10 is restocked by 91, so it stays within 10 to 100. That is
     // `(quantity - ordered - 10) % 91 + 10`, with 91 added first to keep the dividend positive.
@@ -278,15 +284,15 @@ fn ids_by_district(rows: &[Row]) -> Step<IdsByDistrict> {
 /// A predicate for the rows of warehouse `w` whose `column` has the ID that `ids` gives for their
 /// district. `prefix` is the table's column prefix. For example, order 11 of district 1 and order
 /// 14 of district 2 become `o_id = case o_d_id when 1 then 11 when 2 then 14 end`.
-fn key_filter(prefix: &str, column: &str, w: u64, ids: &IdsByDistrict) -> String {
-    let values = join(BTreeSet::from_iter(ids.values()), ", ");
-    let cases = join(ids.iter().map(|(district, id)| format!("when {district} then {id}")), " ");
-    // The redundant IN list selects the `_by_number` indexes, so that the cost does not grow with
-    // the table.
-    format!(
-        "{prefix}_w_id = {w} and {column} in ({values}) \
-         and {column} = case {prefix}_d_id {cases} end"
-    )
+fn key_filter(prefix: &str, column: &str, w: u64, ids: &IdsByDistrict) -> impl Display {
+    from_fn(move |sql| {
+        let values = join(BTreeSet::from_iter(ids.values()), ", ");
+        let cases = cases(ids.iter().map(|(district, id)| (*district, *id)));
+        // The redundant IN list selects the `_by_number` indexes, so that the cost does not grow with
+        // the table.
+        write!(sql, "{prefix}_w_id = {w} and {column} in ({values}) ")?;
+        write!(sql, "and {column} = case {prefix}_d_id {cases} end")
+    })
 }
 
 /// Removes each district's oldest order from `new_order`. If a concurrent delivery has removed all
@@ -327,11 +333,12 @@ fn delivery(txn: &mut Script<'_>, w: u64) -> Step {
     let lines = txn.query(format_args!(
         "update order_line set ol_delivery_d = now() where {filter} returning ol_d_id, ol_amount"
     ))?;
-    let case = |district: &u64| match values_for(lines, *district).as_slice() {
-        [] => wrong(format!("an order of warehouse {w}, district {district} has no lines")),
-        amounts => Ok(format!("when {district} then {}", amounts.join(" + "))),
-    };
-    let cases = orders.keys().map(case).collect::<Step<Vec<_>>>()?.join(" ");
+    if let Some(d) = orders.keys().find(|d| values_for(lines, **d).next().is_none()) {
+        return wrong(format!("an order of warehouse {w}, district {d} has no lines"));
+    }
+    let case =
+        |d| from_fn(move |sql| write!(sql, "when {d} then {}", join(values_for(lines, d), " + ")));
+    let cases = join(orders.keys().copied().map(case), " ");
     let filter = key_filter("c", "c_id", w, &customers);
     txn.query(format_args!(
         "update customer set c_balance = c_balance + case c_d_id {cases} end, \

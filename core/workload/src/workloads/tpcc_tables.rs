@@ -11,6 +11,7 @@
 
 use super::{AuditQuery, AuditRound, batches};
 use crate::script::join;
+use alloc::string::ToString;
 use alloc::{format, string::String, vec::Vec};
 use shardlab_sql::parse::scanner::Syntax;
 
@@ -38,7 +39,7 @@ pub(super) fn setup(warehouses: u64, shard_count: u64) -> Vec<String> {
     // A bound is the first warehouse of a range: 8 warehouses in 4 ranges have bounds 3, 5 and 7.
     let first_warehouse = |range: u64| 1 + (range * warehouses).div_ceil(ranges);
     let bounds = join((1..ranges).map(first_warehouse), ", ");
-    let schema = include_str!("tpcc_schema.sql").replace(":bounds", &bounds);
+    let schema = include_str!("tpcc_schema.sql").replace(":bounds", &bounds.to_string());
     let mut setup: Vec<String> = statements(&schema).chain([LOAD_ITEMS]).map(Into::into).collect();
     for series in batches(warehouses, WAREHOUSES_PER_LOAD) {
         // A warehouse's own row is loaded last. Once it exists, deleted rows must not come back.

@@ -8,6 +8,7 @@ use super::{AuditQuery, MixEntry, VERSION_COLUMNS, count_missing, create_and_loa
 use crate::Access;
 use crate::script::{Script, Step, first_row, integer, join, wrong};
 use alloc::collections::BTreeMap;
+use alloc::string::ToString;
 use alloc::{format, string::String, vec::Vec};
 
 /// A record has this many fields of 100 bytes.
@@ -77,7 +78,7 @@ impl YcsbMix {
 }
 
 fn initial_fields() -> String {
-    join((0..FIELDS).map(|_| format!("'{:0100}'", 0)), ", ")
+    join((0..FIELDS).map(|_| format!("'{:0100}'", 0)), ", ").to_string()
 }
 
 pub(super) fn setup(records: u64) -> Vec<String> {

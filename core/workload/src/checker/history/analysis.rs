@@ -52,7 +52,7 @@ fn violates(anomaly: &Anomaly, level: Level) -> bool {
 /// Describes an anomaly, with the events that ended its transactions as evidence.
 fn explain(anomaly: &Anomaly, level: Level, attempts: &[&Attempt]) -> Violation {
     let steps = anomaly.cycle.iter().map(|step| &step.description);
-    let details = join([&anomaly.description].into_iter().chain(steps), "; ");
+    let details = join([&anomaly.description].into_iter().chain(steps), "; ").to_string();
     // An anomaly without a cycle identifies its transactions only by name, as in `T17`.
     let words = details.split(|character: char| !character.is_ascii_alphanumeric());
     let named: Vec<u32> = words.filter_map(|word| word.strip_prefix('T')?.parse().ok()).collect();
