@@ -13,7 +13,7 @@ use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::{random, reply};
 
-/// Shard counts and sharding schemes, none of which may affect query results.
+/// Shard counts, sharding schemes and the plan cache, none of which may affect query results.
 fn sharding_configs(dialect: Dialect) -> Vec<Settings> {
     let to_settings = |(shards, sharding)| Settings {
         shards,
@@ -32,7 +32,9 @@ fn sharding_configs(dialect: Dialect) -> Vec<Settings> {
         DefaultSharding::Reference,
     ]
     .map(|sharding| (/* shards */ 3, sharding));
-    hashed_by_primary_key.into_iter().chain(others).map(to_settings).collect()
+    let uncached =
+        Settings { caches_plans: false, ..to_settings((3, DefaultSharding::HashPrimaryKey)) };
+    hashed_by_primary_key.into_iter().chain(others).map(to_settings).chain([uncached]).collect()
 }
 
 #[test]

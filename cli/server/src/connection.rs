@@ -215,13 +215,13 @@ impl<'e> Connection<'e> {
         if statements.is_empty() {
             self.send(&EmptyQueryResponse::new());
         }
-        for ParsedStatement { statement, span } in &statements {
+        for parsed @ ParsedStatement { statement, span, .. } in &statements {
             let text = &text[span.start as usize..span.end as usize];
             let is_batched = statements.len() > 1;
             if !is_batched {
                 self.check_explicit_block(statement)?;
             }
-            let reply = self.run_statement(statement, text, is_batched).await?;
+            let reply = self.run_statement(parsed, text, is_batched).await?;
             let columns = reply.columns.iter().zip(&reply.column_types);
             let fields: Vec<_> = columns
                 .map(|(name, data_type)| Field::new(name, *data_type, Format::Text))

@@ -12,6 +12,7 @@ use crate::connection::Connection;
 use crate::interrupt::{self, Interrupt, has_passed};
 use shardlab_base::Time;
 use shardlab_sql::gateway::Resumed;
+use shardlab_sql::parse::ParsedStatement;
 use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::routing::Tally;
 use shardlab_sql::{Cluster, Progress, Reply, SqlError, SqlResult, SqlState};
@@ -136,16 +137,20 @@ impl<'e> Connection<'e> {
 
     /// Runs a statement in this connection's session, and suspends the connection if the statement
     /// has to wait. A cancel request or a timeout can end the wait, or a running query or write.
-    pub(crate) async fn run_on_cluster(&self, statement: &Statement) -> SqlResult<Reply> {
+    pub(crate) async fn run_on_cluster(
+        &self,
+        statement: impl Into<ParsedStatement>,
+    ) -> SqlResult<Reply> {
         self.run_with_timeouts(statement, self.timeouts()).await
     }
 
     /// Like `run_on_cluster`, but with the given timeouts instead of the session's current ones.
     pub(crate) async fn run_with_timeouts(
         &self,
-        statement: &Statement,
+        statement: impl Into<ParsedStatement>,
         timeouts: Timeouts,
     ) -> SqlResult<Reply> {
+        let parsed: ParsedStatement = statement.into();
         let now = (SystemTime::UNIX_EPOCH + CLOCK_EPOCH).elapsed().unwrap_or_default();
         self.cluster().set_wall_clock(Time(now.as_micros() as u64));
         let interrupt = Interrupt {
@@ -153,8 +158,8 @@ impl<'e> Connection<'e> {
             message_number: self.message_number,
             deadline: timeouts.statement.map(|timeout| Instant::now() + timeout),
         };
-        let start = || self.cluster().start(self.id, statement);
-        let is_interruptible = is_interruptible(statement);
+        let is_interruptible = is_interruptible(&parsed.statement);
+        let start = || self.cluster().start(self.id, parsed);
         // A short statement would finish before the executor noticed a cancel request that arrived
         // while the statement was queued, or while a COPY was receiving its data.
         if is_interruptible && let Some(error) = interrupt.take_cancel() {

@@ -26,6 +26,7 @@ use pgwire::messages::response::EmptyQueryResponse;
 use shardlab_sql::gateway::PreparedStatement;
 use shardlab_sql::limits::MAX_SESSION_OBJECTS;
 use shardlab_sql::memory::MemoryBudget;
+use shardlab_sql::parse::ParsedStatement;
 use shardlab_sql::parse::cursor::CursorCommand;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::Statement;
@@ -41,7 +42,7 @@ pub(crate) struct Portal {
     /// The statement as it was described to the client.
     prepared: Rc<PreparedStatement>,
     /// `None` for an empty query.
-    statement: Option<Statement>,
+    statement: Option<ParsedStatement>,
     /// The result columns, in the formats that Bind requested.
     fields: Vec<Field>,
     /// The statement's result, or `None` before the first Execute.
@@ -55,7 +56,8 @@ impl Portal {
     /// Whether the portal has run a statement that has no result set. Another Execute must fail, as
     /// in PostgreSQL, because repeating the command tag would claim that the statement ran twice.
     fn is_completed_command(&self) -> bool {
-        let is_query = matches!(self.statement, Some(Statement::Query(_)));
+        let is_query =
+            matches!(self.statement, Some(ParsedStatement { statement: Statement::Query(_), .. }));
         self.reply.is_some() && self.fields.is_empty() && !is_query
     }
 }
@@ -148,7 +150,9 @@ impl Connection<'_> {
         let statement =
             (!prepared.text.is_empty()).then(|| prepared.bind(&arguments)).transpose()?;
         // The name in a FETCH may refer to another cursor than when it was prepared.
-        if let Some(CursorCommand::Fetch(..)) = statement.as_ref().and_then(cursor_command) {
+        if let Some(CursorCommand::Fetch(..)) =
+            statement.as_ref().and_then(|parsed| cursor_command(&parsed.statement))
+        {
             prepared = Rc::new(self.cluster().describe(self.id, &prepared.text, &[])?);
         }
         let portal = Portal {
@@ -186,12 +190,19 @@ impl Connection<'_> {
                 self.send(&ParameterDescription::new(oids.collect()));
                 // Bind NULLs only to learn whether the statement is a query.
                 let statement = prepared.bind(&vec![Value::Null; prepared.parameter_types.len()]);
-                (result_fields(&prepared, &[])?, matches!(statement, Ok(Statement::Query(_))))
+                (
+                    result_fields(&prepared, &[])?,
+                    matches!(statement, Ok(ParsedStatement { statement: Statement::Query(_), .. })),
+                )
             }
             TARGET_TYPE_BYTE_PORTAL => match self.portals.get(name) {
-                Some(portal) => {
-                    (portal.fields.clone(), matches!(portal.statement, Some(Statement::Query(_))))
-                }
+                Some(portal) => (
+                    portal.fields.clone(),
+                    matches!(
+                        portal.statement,
+                        Some(ParsedStatement { statement: Statement::Query(_), .. })
+                    ),
+                ),
                 None => (self.cursor_fields(name)?, true),
             },
             _ => return Err(protocol_error("invalid Describe message subtype")),
@@ -219,7 +230,7 @@ impl Connection<'_> {
 
     /// Runs the portal's statement if it has not run yet, and sends up to `max_rows` further rows.
     async fn execute(&mut self, portal: &mut Portal, max_rows: usize) -> SqlResult<()> {
-        let Some(statement) = &portal.statement else {
+        let Some(parsed @ ParsedStatement { statement, .. }) = &portal.statement else {
             self.send(&EmptyQueryResponse::new());
             return Ok(());
         };
@@ -235,8 +246,7 @@ impl Connection<'_> {
                 if ReportCommand::of(statement).is_none() {
                     self.check_result_type(&portal.prepared)?;
                 }
-                let reply =
-                    self.run_statement(statement, &portal.text, /* is_batched */ true).await?;
+                let reply = self.run_statement(parsed, &portal.text, /* is_batched */ true).await?;
                 not_yet_run.insert(reply)
             }
         };

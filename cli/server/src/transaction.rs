@@ -22,6 +22,7 @@ use crate::recorder::has_route;
 use crate::report::ReportCommand;
 use crate::response::unsupported;
 use shardlab_sql::gateway::BlockStatus;
+use shardlab_sql::parse::ParsedStatement;
 use shardlab_sql::parse::cursor::CursorCommand;
 use shardlab_sql::parse::statement::{
     SessionCommand, Statement, TransactionControl as Control, TransactionModes,
@@ -119,10 +120,11 @@ impl Connection<'_> {
     /// The statement may then open an implicit block.
     pub(crate) async fn run_statement(
         &mut self,
-        statement: &Statement,
+        parsed: &ParsedStatement,
         text: &str,
         is_batched: bool,
     ) -> SqlResult<Reply> {
+        let statement = &parsed.statement;
         if let Some(command) = ReportCommand::of(statement) {
             return Ok(command.run(&mut self.engine.borrow_mut().report));
         }
@@ -139,7 +141,7 @@ impl Connection<'_> {
                     .hint(ddl_commits_hint()))
             }
             Statement::CopyIn(copy) => self.copy_in(copy).await,
-            _ => self.run_on_cluster(statement).await,
+            _ => self.run_on_cluster(parsed.clone()).await,
         };
         if result.is_ok() {
             // Within a block, only a change of the schema commits by itself.

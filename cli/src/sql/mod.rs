@@ -245,7 +245,7 @@ fn run(cluster: &mut Cluster, text: &str, args: &SqlArgs) -> bool {
         }
     };
     for parsed in statements {
-        match cluster.run_statement(parsed.statement) {
+        match cluster.run_statement(parsed) {
             Ok(reply) if args.csv => print!("{}", to_csv(&reply, engine.dialect())),
             Ok(reply) => print!("{}", render_reply(&reply, engine.dialect())),
             Err(error) => {

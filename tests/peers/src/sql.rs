@@ -164,12 +164,17 @@ impl Engines {
         let keys: Vec<i64> = (0..LOOKUPS).map(|index| 1 + index * 7_919 % USERS).collect();
         let text = format!("select * from orders where {column} = $1");
 
-        let our_query = cluster.prepare(&text).expect("failed to prepare the query");
+        let our_query = cluster
+            .describe(/* session */ 0, &text, /* declared */ &[])
+            .expect("failed to prepare the query");
         let mut sqlite_query = sqlite.prepare(&text).expect("failed to prepare the query");
         let prepared = time_lookups(
             &format!("Prepared lookup {label}"),
             &keys,
-            |key| total_amount(&cluster.execute(&our_query, *key).expect("query failed")),
+            |key| {
+                let statement = our_query.bind(&[Value::Integer(*key)]).expect("failed to bind");
+                total_amount(&cluster.run_statement(statement).expect("query failed").rows)
+            },
             |key| total_sqlite_amount(sqlite_query.query([key]).expect("query failed")),
         );
         prepared.ratio_at_most(max_ratio).report();

@@ -79,7 +79,7 @@ pub fn sql(input: &[u8]) {
 fn parse_checked(text: &str, dialect: Dialect) -> Vec<Statement> {
     drop(parse::normalize(text, dialect));
     let statements = parse::parse(text, dialect).map_err(|error| error.render(text));
-    let check_span = |ParsedStatement { statement, span }| {
+    let check_span = |ParsedStatement { statement, span, .. }| {
         assert!(text.get(span.start as usize..span.end as usize).is_some(), "{span:?} in {text}");
         statement
     };

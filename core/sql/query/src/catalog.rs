@@ -30,7 +30,7 @@ use shardlab_sql_value::logical_time::Timestamp;
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Dialect, Row, SqlError, SqlResult, SqlState, Type, Value};
 
-/// One version of the schema. The last four fields are not part of the schema: the gateway sets
+/// One version of the schema. The last five fields are not part of the schema: the gateway sets
 /// them to give the binder the context of the statement that it is planning.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
@@ -53,6 +53,8 @@ pub struct Catalog {
     pub variables: Option<Rc<crate::variables::Variables>>,
     /// That session's temporary relations. `None` makes those of all sessions visible.
     pub own_temporaries: Option<Vec<Timestamp>>,
+    /// The statement's arguments, while a generic plan is being made for it.
+    pub arguments: Option<Rc<crate::plan::Arguments>>,
 }
 
 /// The definition of a table, or of the backing table of a global index.

@@ -8,6 +8,7 @@ use crate::Settings;
 use crate::catalog::{Check, Column, Index, Table};
 use crate::executor::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter};
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_value::memory::{
     MemoryBudget, ROW_BYTES, VALUE_BYTES, WRITE_BYTES, value_bytes, values_bytes,
@@ -40,11 +41,17 @@ impl Table {
         settings: &Settings,
         memory: &MemoryBudget,
     ) -> SqlResult<Row> {
-        let mut new = old.to_vec();
+        let mut new = Row::from(old);
+        let row = Rc::make_mut(&mut new);
         for (position, value) in positions.iter().zip(values) {
-            new[*position] = value.clone();
+            row[*position] = value.clone();
         }
-        self.coerce_and_validate(new, settings, memory)
+        // The other values have their types already, but a domain's constraints may have changed.
+        let needs_coercion = |position| {
+            positions.contains(&position) || self.columns[position].refinement.user_type().is_some()
+        };
+        self.validate_in_place(row, needs_coercion, settings, memory)?;
+        Ok(new)
     }
 
     /// The error for a value that is not an integer in the column that aliases the row ID.
@@ -77,19 +84,34 @@ impl Table {
         settings: &Settings,
         memory: &MemoryBudget,
     ) -> SqlResult<Row> {
+        self.validate_in_place(&mut row, |_| true, settings, memory)?;
+        Ok(row.into())
+    }
+
+    fn validate_in_place(
+        &self,
+        row: &mut [Value],
+        needs_coercion: impl Fn(usize) -> bool,
+        settings: &Settings,
+        memory: &MemoryBudget,
+    ) -> SqlResult<()> {
         let dialect = settings.dialect;
         let meter = settings.meter_within(memory);
         let executor = Executor::scalar(dialect, &meter);
         // Generated columns come second, because they read the converted values of the others.
         let is_supplied = |position: &usize| self.columns[*position].generated.is_none();
         for position in (0..self.columns.len()).filter(is_supplied) {
-            row[position] = self.coerce_value(position, &row[position], dialect, &meter)?;
+            if needs_coercion(position) {
+                row[position] = self.coerce_value(position, &row[position], dialect, &meter)?;
+            } else {
+                self.check_not_null(position, &row[position])?;
+            }
             memory.charge(value_bytes(&row[position]))?;
         }
         for (position, column) in self.columns.iter().enumerate() {
             if let Some(expr) = &column.generated {
                 row[position] =
-                    self.coerce_value(position, &executor.evaluate(expr, &row)?, dialect, &meter)?;
+                    self.coerce_value(position, &executor.evaluate(expr, row)?, dialect, &meter)?;
                 memory.charge(value_bytes(&row[position]))?;
             }
         }
@@ -102,21 +124,21 @@ impl Table {
             row[last] = row[position].clone();
         }
 
-        self.check_has_partition(&row)?;
+        self.check_has_partition(row)?;
         let row_meter = ResourceMeter::for_new_row(memory);
-        self.check_partition_bounds(&row, &Executor::scalar(dialect, &row_meter))?;
+        self.check_partition_bounds(row, &Executor::scalar(dialect, &row_meter))?;
         self.checks
             .iter()
-            .try_for_each(|check| self.enforce_check(check, &row, settings, memory))?;
+            .try_for_each(|check| self.enforce_check(check, row, settings, memory))?;
 
         // Every shard stores a copy of a reference table's row and of its index entries.
         let copies = if self.is_reference() { settings.shards as u64 } else { 1 };
         // The columns were charged above, which leaves the row itself and one value, its row ID.
         memory.charge(ROW_BYTES + VALUE_BYTES + copies * WRITE_BYTES)?;
         for index in &self.indexes {
-            memory.charge(copies * self.index_entry_bytes(index, &row, memory)?)?;
+            memory.charge(copies * self.index_entry_bytes(index, row, memory)?)?;
         }
-        Ok(row.into())
+        Ok(())
     }
 
     /// The memory that `row` adds to `index`. This evaluates the index's expressions, and so raises

@@ -20,6 +20,8 @@ pub struct Settings {
     pub memory_limit: u64,
     /// Keep the EXPLAIN tree of every query for display.
     pub keep_explain_trees: bool,
+    /// Reuse the plans of repeated statements. Tests switch this off to compare the results.
+    pub caches_plans: bool,
     /// An optional callback that is told of a statement's progress and may cancel the statement.
     pub budget: BudgetRef,
     /// Single-shard autocommit statements bypass the timestamp oracle.
@@ -66,6 +68,7 @@ impl Default for Settings {
             work_limit: limits::DEFAULT_WORK_LIMIT,
             memory_limit: limits::DEFAULT_MEMORY_LIMIT,
             keep_explain_trees: false,
+            caches_plans: true,
             budget: None,
             local_timestamps: false,
             bugs: PlantedBugs::default(),

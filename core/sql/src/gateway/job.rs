@@ -25,6 +25,7 @@ use super::state::{JobState, RoutedRequest, ShardRequests};
 use super::transactions::replan::StatementStart;
 use super::transactions::transaction::{Transaction, TxnStatus};
 use super::{Gateway, JobSummary, Reply, SessionContext, Traffic, TxnTrace};
+use crate::gateway::queries::plan_cache::StatementForm;
 use crate::metadata::{JobRequest, MetadataReply, MetadataRequest, MetadataResponse};
 use crate::shard::{ShardRequest, ShardResponse};
 use crate::txn::{Outcome, Rejection, Timestamp, TxnContext};
@@ -35,6 +36,7 @@ use alloc::vec::Vec;
 use shardlab_base::Duration;
 use shardlab_sql_query::distributed_planner::ExplainNode;
 use shardlab_sql_query::types::padding::pad_rows;
+use shardlab_sql_syntax::ParsedStatement;
 use shardlab_sql_syntax::statement::Statement;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{SqlError, SqlResult, Type};
@@ -49,6 +51,8 @@ pub struct Job {
     may_skip_oracle: bool,
     /// The statement is a health check, which reports a schema change's hold instead of waiting.
     pub fails_when_held: bool,
+    /// The key of the client's statement in the plan cache.
+    form: Option<StatementForm>,
     /// The point to which the statement returns if it has to run again.
     start: Option<StatementStart>,
     /// The destination of each outstanding shard request.
@@ -135,9 +139,22 @@ impl Responses {
 impl Job {
     /// Starts a statement. A session runs one at a time.
     #[must_use]
-    pub fn new(session: u32, statement: Rc<Statement>) -> Self {
+    pub fn new(session: u32, parsed: ParsedStatement) -> Self {
+        Self::for_statement(
+            session,
+            parsed.statement.into(),
+            parsed.template.map(StatementForm::Parsed),
+        )
+    }
+
+    pub(super) fn for_statement(
+        session: u32,
+        statement: Rc<Statement>,
+        form: Option<StatementForm>,
+    ) -> Self {
         Self {
             may_skip_oracle: true,
+            form,
             ..Self::in_state(Owner::Client(session), JobState::Start(statement))
         }
     }
@@ -155,6 +172,7 @@ impl Job {
             owner,
             may_skip_oracle: false,
             fails_when_held: false,
+            form: None,
             start: None,
             awaited_shards: SmallVec::new(),
             controls_job: false,
@@ -393,7 +411,7 @@ impl Job {
                 }
                 JobState::Start(statement) => {
                     self.start = Some(StatementStart::new(&statement, cx.session));
-                    cx.start_statement(statement, self.may_skip_oracle)?
+                    cx.start_statement(statement, &mut self.form, self.may_skip_oracle)?
                 }
                 JobState::Replan(replan) => replan.advance(cx, self.fails_when_held)?,
                 JobState::Snapshot(phase, next) => cx.advance_snapshot(phase, *next, &input)?,
@@ -514,7 +532,10 @@ impl Job {
                 ..TxnTrace::default()
             };
         }
-        let state = cx.plan_next_part(statement)?;
+        let state = match &self.form {
+            Some(form) if is_client_statement => cx.plan_with_cache(statement, form)?,
+            _ => cx.plan_next_part(statement)?,
+        };
         if is_client_statement {
             cx.check_scatter(statement)?;
         }

@@ -50,7 +50,6 @@ mod state;
 mod transactions;
 
 pub use cluster::client_session::BlockStatus;
-pub use cluster::prepared::PreparedQuery;
 pub use cluster::{Cluster, Progress, Resumed};
 pub use connections::describe::ColumnDescription;
 pub use connections::prepared_statement::{PreparedStatement, PreparedStatements};
@@ -72,6 +71,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use connections::session::Session;
 use context::SessionContext;
+use core::cell::Cell;
 use core::ops::Range;
 use shardlab_base::Time;
 use shardlab_base::hash::StableHasher;
@@ -125,7 +125,9 @@ pub struct Gateway {
     /// By `Table::created_at`, the unused part of this gateway's block of each table's row IDs.
     row_ids: BTreeMap<Timestamp, Range<i64>>,
     sequence_blocks: BTreeMap<SequenceId, dml::sequence_calls::SequenceBlock>,
-    plan_cache: Vec<queries::plan_cache::CachedPlan>,
+    plan_cache: queries::plan_cache::PlanCache,
+    /// The number of distributed plans that have been made.
+    plan_count: Cell<u64>,
     /// The clients' sessions by number, except one that a `SessionContext` is borrowing.
     sessions: BTreeMap<u32, Box<Session>>,
     background_jobs: VecDeque<Job>,
@@ -157,6 +159,12 @@ impl Gateway {
     #[must_use]
     pub fn catalog(&self) -> &Rc<Catalog> {
         &self.committed_catalog
+    }
+
+    /// The number of times that this gateway has run the planner.
+    #[must_use]
+    pub fn plan_count(&self) -> u64 {
+        self.plan_count.get()
     }
 
     /// The table's last known row count on each shard.
@@ -201,7 +209,7 @@ impl Gateway {
         let previous = core::mem::replace(&mut self.committed_catalog, Rc::clone(catalog));
         self.plan_with(catalog);
         self.renew_leases(&previous, catalog);
-        self.plan_cache.clear();
+        self.plan_cache = Default::default();
         // The blocks of altered sequences must go. The service already has the new definitions, and
         // would ignore the requests that give their values back.
         let _unsent_releases = self.release_values(catalog);

@@ -22,6 +22,7 @@ use super::transactions::replan::Replan;
 use super::transactions::snapshot::SnapshotPhase;
 use super::transactions::survey::SurveyPhase;
 use super::{Reply, SessionContext};
+use crate::gateway::queries::plan_cache::StatementForm;
 use crate::metadata::MetadataRequest;
 use crate::shard::ShardRequest;
 use alloc::boxed::Box;
@@ -136,6 +137,7 @@ impl SessionContext<'_> {
     pub(super) fn start_statement(
         &mut self,
         statement: Rc<Statement>,
+        form: &mut Option<StatementForm>,
         may_skip_oracle: bool,
     ) -> SqlResult<JobState> {
         self.session.expire_local_variables();
@@ -149,7 +151,7 @@ impl SessionContext<'_> {
         if let Statement::Transaction(control) = &*statement {
             return self.control_transaction(control);
         }
-        let statement = self.expand_execute(statement)?;
+        let statement = self.expand_execute(statement, form)?;
         self.check_allowed(&statement)?;
         if statement.changes_schema() {
             // A job chooses its own snapshots.

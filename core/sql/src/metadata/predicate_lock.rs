@@ -101,6 +101,10 @@ impl PredicateLock {
         self.conditions.iter().for_each(|condition| visit_expr(condition, visit));
     }
 
+    pub(crate) fn conditions_mut(&mut self) -> &mut [PhysicalExpr] {
+        &mut self.conditions
+    }
+
     pub(crate) fn on_row(table: &Table, row: &Row) -> Self {
         Self {
             table: table.name.as_str().into(),

@@ -24,26 +24,41 @@ enum Encoding {
     Allocated(Rc<[Value]>),
 }
 
-#[derive(Clone, Copy, Debug, Default)]
+/// Up to four integers as the digits of one number, so that one comparison orders two lists. Each digit
+/// is the distance from `i32::MIN`, and a missing one is zero.
+#[derive(Clone, Copy, Debug)]
 struct SmallIntegers {
-    numbers: [i32; MAX_INLINE_INTEGERS],
+    /// A `u128` in little-endian order. As bytes, it does not raise the alignment of a key.
+    digits: [u8; 16],
     len: u8,
 }
 
 impl SmallIntegers {
-    /// `None` if there are too many values, or one of them is not a 32-bit integer.
-    fn pack<'v>(values: impl Iterator<Item = &'v Value>) -> Option<Self> {
-        let mut packed = Self::default();
-        for value in values {
-            let Value::Integer(number) = value else { return None };
-            *packed.numbers.get_mut(usize::from(packed.len))? = i32::try_from(*number).ok()?;
-            packed.len += 1;
-        }
-        Some(packed)
+    fn shift(position: usize) -> usize {
+        32 * (MAX_INLINE_INTEGERS - 1 - position)
     }
 
-    fn as_slice(&self) -> &[i32] {
-        &self.numbers[..usize::from(self.len)]
+    /// `None` if there are too many values, or one of them is not a 32-bit integer.
+    fn pack<'v>(values: impl Iterator<Item = &'v Value>) -> Option<Self> {
+        let (mut digits, mut len) = (0, 0);
+        for value in values {
+            let (Value::Integer(number), ..MAX_INLINE_INTEGERS) = (value, len) else { return None };
+            let digit = i32::try_from(*number).ok()?.abs_diff(i32::MIN);
+            digits |= u128::from(digit) << Self::shift(len);
+            len += 1;
+        }
+        Some(Self { digits: digits.to_le_bytes(), len: len as u8 })
+    }
+
+    fn get(&self, position: usize) -> Option<i64> {
+        let digit = || (u128::from_le_bytes(self.digits) >> Self::shift(position)) as u32;
+        (position < self.len.into()).then(|| i64::from(digit()) + i64::from(i32::MIN))
+    }
+
+    /// The length decides only between a list and its extension by `i32::MIN`.
+    #[inline]
+    fn sort_key(&self) -> (u128, u8) {
+        (u128::from_le_bytes(self.digits), self.len)
     }
 }
 
@@ -68,8 +83,7 @@ impl KeyValues {
         (0..).map_while(|position: usize| match &self.0 {
             Encoding::Single(value) => (position == 0).then_some(Cow::Borrowed(value)),
             Encoding::Integers(integers) => {
-                let number = *integers.as_slice().get(position)?;
-                Some(Cow::Owned(Value::Integer(number.into())))
+                Some(Cow::Owned(Value::Integer(integers.get(position)?)))
             }
             Encoding::Allocated(values) => values.get(position).map(Cow::Borrowed),
         })
@@ -77,13 +91,16 @@ impl KeyValues {
 }
 
 impl Ord for KeyValues {
-    /// Most keys are one integer. Only that case is handled here, which keeps this method short
+    /// Most keys consist of integers. Only those are handled here, which keeps this method short
     /// enough to be inlined into a tree's search.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
         match (&self.0, &other.0) {
             (Encoding::Single(Value::Integer(left)), Encoding::Single(Value::Integer(right))) => {
                 left.cmp(right)
+            }
+            (Encoding::Integers(left), Encoding::Integers(right)) => {
+                left.sort_key().cmp(&right.sort_key())
             }
             _ => self.cmp_slow(other),
         }
@@ -92,10 +109,9 @@ impl Ord for KeyValues {
 
 impl KeyValues {
     fn cmp_slow(&self, other: &Self) -> Ordering {
-        use Encoding::{Allocated, Integers, Single};
+        use Encoding::{Allocated, Single};
         match (&self.0, &other.0) {
             (Single(left), Single(right)) => left.cmp(right),
-            (Integers(left), Integers(right)) => left.as_slice().cmp(right.as_slice()),
             (Allocated(left), Allocated(right)) => left.cmp(right),
             _ => self.iter().cmp(other.iter()),
         }
@@ -124,7 +140,7 @@ mod tests {
 
     #[test]
     fn all_encodings_are_ordered_like_slices() {
-        let integers = [-1, 0, 1, 1 << 32].map(Value::Integer);
+        let integers = [i32::MIN.into(), -1, 0, 1, i32::MAX.into(), 1 << 32].map(Value::Integer);
         let others = [Value::Null, Value::Real(1.0), Value::text("a")];
         let mut keys = vec![Vec::new()];
         for prefix_len in 0..=MAX_INLINE_INTEGERS {

@@ -17,6 +17,7 @@ use super::{
     RowWrite, RowWriteEntry, ShardResponse, ShardStore, TableWrite,
 };
 use crate::txn::{RecheckRows, TxnContext};
+use alloc::borrow::Cow;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
@@ -27,6 +28,7 @@ use shardlab_sql_query::storage::RowStorage;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::{MemoryBudget, row_bytes};
 use shardlab_sql_value::{Row, SqlResult, Value};
+use smallvec::SmallVec;
 
 /// An UPDATE or DELETE in the form in which a shard executes it.
 #[derive(Clone, Debug)]
@@ -34,7 +36,7 @@ pub struct Modification {
     pub table: Rc<Table>,
     /// The query for the target rows. Each holds old values and the row ID. For an UPDATE, the
     /// assigned values follow, and then any joined columns that RETURNING needs.
-    pub(crate) fragment: PhysicalPlan,
+    pub(crate) fragment: Rc<PhysicalPlan>,
     /// The position of the row ID in the rows of `fragment`.
     pub(crate) row_id_position: usize,
     /// The columns that an UPDATE assigns; `None` for a DELETE.
@@ -80,11 +82,13 @@ impl Modification {
             None => RowWrite::Delete,
         };
         if let Some(exprs) = &self.returning {
-            let input = [write.row().map_or(old, |new| new), joined].concat();
+            let own = write.row().map_or(old, |new| new);
+            let input =
+                if joined.is_empty() { Cow::Borrowed(own) } else { [own, joined].concat().into() };
             let meter = context.settings.meter_within(memory);
             let executor = Executor::scalar(context.settings.dialect, &meter);
             let values = exprs.iter().map(|expr| executor.evaluate(expr, &input));
-            let returned = values.collect::<SqlResult<Row>>()?;
+            let returned = Row::from(&values.collect::<SqlResult<SmallVec<Value, 4>>>()?[..]);
             memory.charge(row_bytes(&returned))?;
             receipt.returned.push(ReturnedRow { row_id: self.row_id(row), values: returned });
         }

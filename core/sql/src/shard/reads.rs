@@ -149,7 +149,7 @@ impl ShardStore {
     ) -> Option<Vec<ScannedRow>> {
         let (fragment, inputs) = match request {
             ShardRequest::Run { fragment, inputs, .. } => (&**fragment, &inputs[..]),
-            ShardRequest::Modify(modification) => (&modification.fragment, &[][..]),
+            ShardRequest::Modify(modification) => (&*modification.fragment, &[][..]),
             _ => return None,
         };
         self.check_context(context).ok()?;
@@ -189,7 +189,7 @@ impl ShardStore {
         let overlays = self.overlays(context, fragment, ScanRole::Unlocked);
         let recheck_overlays = (!context.recheck_rows.is_empty())
             .then(|| self.overlays(context, fragment, ScanRole::Locked));
-        self.materialize_chunks(fragment, &overlays);
+        self.materialize_chunks(fragment);
         let mut stages = vec![None; inputs.iter().map(|input| input.stage + 1).max().unwrap_or(0)];
         for StageInput { stage, output } in inputs {
             stages[*stage] = Some(Rc::clone(output));
@@ -238,16 +238,14 @@ impl ShardStore {
         MemoryBudget::with_used(limit.min(allowance), context.plan_bytes)
     }
 
-    /// Builds the column vectors that a fragment scans. Tables with an overlay are scanned by row.
-    fn materialize_chunks(&mut self, fragment: &PhysicalPlan, overlays: &Overlays) {
+    /// Builds the column vectors that a fragment scans.
+    fn materialize_chunks(&mut self, fragment: &PhysicalPlan) {
         if self.row_at_a_time {
             return;
         }
         let parent_columns = None;
         visit_scanned_columns(fragment, parent_columns, &mut |table, columns| {
-            if !overlays.contains(table)
-                && let Some(partition) = self.partitions.get_mut(table.as_str())
-            {
+            if let Some(partition) = self.partitions.get_mut(table.as_str()) {
                 TablePartition::materialize(partition, columns);
             }
         });

@@ -552,6 +552,7 @@ impl Expr {
     pub fn infer_parameter(&self, data_type: Type) {
         if let ExprKind::Parameter(parameter) = &self.kind
             && parameter.value.is_none()
+            && parameter.slot.is_none()
         {
             parameter.infer(data_type);
         }

@@ -4,6 +4,7 @@ use crate::scanner::{self, Class, Syntax, known_symbol, number_length};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_value::Type;
 use shardlab_sql_value::error::Span;
 use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, limits, valid_text};
 
@@ -18,6 +19,8 @@ pub(crate) enum TokenKind {
     Number,
     /// `$1`
     Parameter,
+    /// Replaces the constant in the slot of a template with this index and declared type.
+    Slot(usize, Option<Type>),
     Symbol(&'static str),
     Eof,
 }

@@ -66,6 +66,7 @@ mod special_functions;
 pub mod statement;
 mod string_syntax;
 mod table_function;
+mod template;
 mod transaction;
 pub mod type_ddl;
 mod type_name;
@@ -74,6 +75,7 @@ mod walk;
 mod window;
 
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use ast::Ident;
@@ -92,6 +94,7 @@ use shardlab_sql_value::{Dialect, SqlError, SqlResult, SqlState, limits};
 pub use special_functions::{ClockFunction, SequenceFunction};
 pub use statement::ParsedStatement;
 use statement::Statement;
+pub use template::Template;
 pub use type_name::TypeName;
 pub use walk::{Node, walk};
 
@@ -250,13 +253,28 @@ impl<'t> Parser<'t> {
             if self.peek().kind == TokenKind::Eof {
                 return Ok(statements);
             }
-            let start = self.peek().span;
+            let (start, first_token) = (self.peek().span, self.pos);
             let statement = self.parse_statement()?;
             core::mem::take(&mut self.qualified_columns).check()?;
-            statements.push(ParsedStatement { statement, span: start.through(self.prev_span()) });
+            let span = start.through(self.prev_span());
+            let parameters = self.parameters.as_ref().map_or(&[][..], |given| &given.list);
+            let tokens = &self.tokens[first_token..=self.pos];
+            let template =
+                Template::from_tokens(self.text, tokens, self.dialect, parameters).map(Rc::new);
+            statements.push(ParsedStatement { statement, span, template });
             if self.peek().kind != TokenKind::Eof && !self.at_symbol(";") {
                 return Err(self.unexpected("the end of the statement"));
             }
+        }
+    }
+
+    /// Parses a text that is known to hold no second statement.
+    fn parse_whole_statement(mut self) -> SqlResult<Statement> {
+        let statement = self.parse_statement()?;
+        core::mem::take(&mut self.qualified_columns).check()?;
+        match self.peek().kind {
+            TokenKind::Eof => Ok(statement),
+            _ => Err(self.unexpected("the end of the statement")),
         }
     }
 

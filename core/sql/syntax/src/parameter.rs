@@ -9,6 +9,7 @@
 //! self-contained, and is planned and routed like one with literals.
 
 use crate::Parser;
+use crate::Template;
 use crate::ast::{Expr, ExprKind};
 use crate::statement::{ParsedStatement, Statement};
 use alloc::collections::BTreeMap;
@@ -26,11 +27,13 @@ pub struct Parameter {
     pub data_type: Cell<Option<Type>>,
     /// `None` while the statement is being prepared, when only its types are wanted.
     pub value: Option<Value>,
+    /// Set if the parameter stands for this slot of a template. It then has no value either.
+    pub slot: Option<usize>,
 }
 
 impl Parameter {
     pub fn new(data_type: Option<Type>, value: Option<Value>) -> Rc<Self> {
-        Rc::new(Self { data_type: Cell::new(data_type), value })
+        Rc::new(Self { data_type: Cell::new(data_type), value, slot: None })
     }
 
     /// As in PostgreSQL, the first context that requires a type determines it.
@@ -43,17 +46,24 @@ impl Parameter {
 #[derive(Debug, Default)]
 pub(crate) struct Parameters {
     /// `$1` is at index 0.
-    list: Vec<Rc<Parameter>>,
+    pub(crate) list: Vec<Rc<Parameter>>,
     /// The number of each `?` by token position, which keeps it stable under backtracking.
     question_marks: BTreeMap<usize, usize>,
     /// Whether a `$n` has occurred, after which `?` is not allowed.
     has_numbered: bool,
 }
 
+impl Parameters {
+    pub(crate) fn given(list: Vec<Rc<Parameter>>) -> Self {
+        Self { list, ..Self::default() }
+    }
+}
+
 /// A statement with its parameters, of which `$1` is the first.
 #[derive(Debug)]
 pub struct ParameterizedStatement {
     pub statement: Statement,
+    pub template: Option<Rc<Template>>,
     pub parameters: Vec<Rc<Parameter>>,
 }
 
@@ -65,12 +75,18 @@ pub fn parse_with_parameters(
     parameters: Vec<Rc<Parameter>>,
 ) -> SqlResult<ParameterizedStatement> {
     let mut parser = Parser::new(text, dialect)?;
-    parser.parameters = Some(Parameters { list: parameters, ..Parameters::default() });
-    let Ok([ParsedStatement { statement, .. }]) = <[_; 1]>::try_from(parser.parse_script()?) else {
+    parser.parameters = Some(Parameters::given(parameters));
+    let Ok([ParsedStatement { statement, template, .. }]) =
+        <[_; 1]>::try_from(parser.parse_script()?)
+    else {
         let message = "a prepared statement must consist of exactly one command";
         return Err(SqlError::new(SqlState::SyntaxError, message));
     };
-    Ok(ParameterizedStatement { statement, parameters: parser.parameters.unwrap_or_default().list })
+    Ok(ParameterizedStatement {
+        statement,
+        template,
+        parameters: parser.parameters.unwrap_or_default().list,
+    })
 }
 
 impl Parser<'_> {

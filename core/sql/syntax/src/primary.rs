@@ -8,6 +8,7 @@ use crate::ast::{
 };
 use crate::expression::max_height;
 use crate::lexer::TokenKind;
+use crate::parameter::Parameter;
 use crate::window::AggregateOrder;
 use alloc::boxed::Box;
 use alloc::vec::Vec;
@@ -39,6 +40,28 @@ fn hexadecimal_value(digits: &str, negative: bool, dialect: Dialect) -> Option<i
     i64::try_from(if negative { -magnitude } else { magnitude }).ok()
 }
 
+/// The value of a number, or `None` if it is out of range. A number that is not a 64-bit integer is
+/// a decimal in PostgreSQL and a double in SQLite.
+pub(crate) fn number_value(
+    lexeme: &str,
+    negative: bool,
+    dialect: Dialect,
+) -> SqlResult<Option<Value>> {
+    if let Some(digits) = lexeme.strip_prefix("0x").or_else(|| lexeme.strip_prefix("0X")) {
+        return Ok(hexadecimal_value(digits, negative, dialect).map(Value::Integer));
+    }
+    let integer = if negative { format!("-{lexeme}").parse() } else { lexeme.parse() };
+    Ok(match integer {
+        Ok(integer) => Some(Value::Integer(integer)),
+        Err(_) if dialect.is_sqlite() => {
+            let number: Option<f64> = lexeme.parse().ok();
+            number.map(|real| Value::Real(if negative { -real } else { real }))
+        }
+        Err(_) => Decimal::parse(lexeme)?
+            .map(|exact| Value::Numeric(if negative { exact.negated() } else { exact })),
+    })
+}
+
 impl Parser<'_> {
     pub(crate) fn parse_primary(&mut self) -> SqlResult<Expr> {
         if self.peek_nth(3).kind == TokenKind::Symbol("(") {
@@ -54,6 +77,16 @@ impl Parser<'_> {
                 self.make_leaf(ExprKind::Literal(value), start)
             }
             TokenKind::Parameter | TokenKind::Symbol("?") => self.parse_parameter(),
+            &TokenKind::Slot(slot, data_type) => {
+                let parameter =
+                    Parameter { data_type: data_type.into(), value: None, slot: Some(slot) };
+                self.pos += 1;
+                self.make_expr(
+                    ExprKind::Parameter(parameter.into()),
+                    start,
+                    /* child_height */ 1,
+                )
+            }
             TokenKind::Symbol("(") => self.parse_parenthesized(),
             TokenKind::QuotedIdent(_)
                 if matches!(self.peek_nth(1).kind, TokenKind::StringLiteral(_))
@@ -70,31 +103,13 @@ impl Parser<'_> {
         }
     }
 
-    /// Parses a number, after a minus sign if `negative` is set. A number that is not a 64-bit
-    /// integer is a decimal in PostgreSQL and a double in SQLite.
+    /// Parses a number, after a minus sign if `negative` is set.
     pub(crate) fn parse_number(&mut self, negative: bool, start: Span) -> SqlResult<Expr> {
         let span = self.peek().span;
         let lexeme = self.source_text(span);
         self.pos += 1;
-        let hexadecimal = lexeme.strip_prefix("0x").or_else(|| lexeme.strip_prefix("0X"));
-        let value = if let Some(digits) = hexadecimal {
-            hexadecimal_value(digits, negative, self.dialect).map(Value::Integer)
-        } else {
-            let integer = if negative { format!("-{lexeme}").parse() } else { lexeme.parse() };
-            match integer {
-                Ok(integer) => Some(Value::Integer(integer)),
-                Err(_) if self.dialect.is_sqlite() => {
-                    let number: Option<f64> = lexeme.parse().ok();
-                    number.map(|real| Value::Real(if negative { -real } else { real }))
-                }
-                Err(_) => {
-                    let number = Decimal::parse(lexeme);
-                    let number = number.map_err(|error| error.with_span(span))?;
-                    number
-                        .map(|exact| Value::Numeric(if negative { exact.negated() } else { exact }))
-                }
-            }
-        };
+        let value =
+            number_value(lexeme, negative, self.dialect).map_err(|error| error.with_span(span))?;
         let Some(value) = value else {
             return Err(SqlError::at(
                 SqlState::NumericValueOutOfRange,

@@ -1,6 +1,7 @@
 //! The syntax tree of statements, which the parser builds and the gateway runs. Queries and
 //! expressions are in `ast`, and most details of DDL are in `schema`.
 
+use crate::Template;
 use crate::TypeName;
 use crate::ast::{Cte, Expr, Ident, Query, SelectItem, TableWithJoins};
 pub use crate::copy::{CopyIn, CopyOptions};
@@ -11,6 +12,7 @@ use crate::schema::{
 pub use crate::session::{Execute, Prepare, SessionCommand};
 use crate::type_ddl::TypeStatement;
 use alloc::boxed::Box;
+use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_sql_value::Value;
@@ -80,6 +82,21 @@ pub struct ParsedStatement {
     pub statement: Statement,
     /// Reaches from the first token to the last, without the semicolon.
     pub span: Span,
+    /// The key under which the statement's plan may be cached. Whoever changes `statement` must
+    /// drop it.
+    pub template: Option<Rc<Template>>,
+}
+
+impl From<Statement> for ParsedStatement {
+    fn from(statement: Statement) -> Self {
+        Self { statement, span: Span::default(), template: None }
+    }
+}
+
+impl From<&Statement> for ParsedStatement {
+    fn from(statement: &Statement) -> Self {
+        statement.clone().into()
+    }
 }
 
 /// The fate of old time partitions in `ALTER TABLE … {DROP | ARCHIVE} PARTITIONS BEFORE`.

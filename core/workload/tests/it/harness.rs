@@ -157,7 +157,7 @@ impl Run {
         assert_eq!(statements.len(), 1, "{sql}");
         let follower = self.follower.as_mut().filter(|_| sql.starts_with("select *"));
         if let Progress::Done(response) =
-            follower.unwrap_or(&mut self.cluster).start(client, &statements[0].statement)
+            follower.unwrap_or(&mut self.cluster).start(client, statements[0].clone())
         {
             self.send(client, Message::Response(response));
         }

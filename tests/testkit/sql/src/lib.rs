@@ -25,8 +25,7 @@ pub fn reply(cluster: &mut Cluster, sql: &str) -> Reply {
 
 /// Starts one statement, which may block.
 pub fn start(cluster: &mut Cluster, session: u32, sql: &str) -> Progress {
-    let statement = &parse(sql, Dialect::Postgres).expect(sql)[0].statement;
-    cluster.start(session, statement)
+    cluster.start(session, parse(sql, Dialect::Postgres).expect(sql).remove(0))
 }
 
 /// The rows of [`reply`] in psql's unaligned format.

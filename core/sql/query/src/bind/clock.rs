@@ -28,6 +28,9 @@ impl Binder<'_> {
         self.reads_clock = true;
         let [txn_start, statement_start] = &self.clock;
         let reading = if function.is_per_statement { statement_start } else { txn_start }.clone();
+        if reading.literal().is_some() {
+            self.forbid_generic_plan();
+        }
         if function.result == Type::TimestampTz {
             reading
         } else {

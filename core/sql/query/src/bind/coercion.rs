@@ -176,13 +176,13 @@ impl Binder<'_> {
                 !actual.has_same_representation(data_type) && actual.is_comparable_with(data_type)
             }
             // A string literal must be parsed, whereas NULL suits any type.
-            None => matches!(expr, Expr::Literal(Value::Text(_))),
+            None => matches!(expr.example(), Some(Value::Text(_))),
         };
         if !needs_conversion {
             return Ok(());
         }
-        if let Expr::Literal(value) = expr {
-            *value = self.cast_value(value, data_type).map_err(|error| error.with_span(span))?;
+        if expr.example().is_some() {
+            self.cast_constant(expr, data_type, span)?;
             // The converted literal shows its type, except that a small integer reads as INTEGER. A
             // SMALLINT therefore still needs the cast below.
             if data_type != Type::SmallInt {
@@ -221,7 +221,7 @@ impl Binder<'_> {
         let common = self.common_type(exprs.iter().map(|expr| &**expr));
         exprs.iter().try_for_each(|expr| self.check_alternative(expr, common, span))?;
         let Some(mut common) = common else { return Ok(()) };
-        if exprs.iter().any(|expr| matches!(**expr, Expr::Literal(Value::Text(_)))) {
+        if exprs.iter().any(|expr| matches!(expr.example(), Some(Value::Text(_)))) {
             common = type_beside_untyped(common);
         }
         for expr in exprs.iter_mut() {

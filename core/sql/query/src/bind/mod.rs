@@ -77,6 +77,8 @@ pub use substatement::{
 };
 
 use crate::Settings;
+pub(crate) use type_check::literal_type;
+
 use crate::catalog::{Catalog, Table, TableColumn};
 use crate::clock::readings;
 use crate::executor::evaluate_constant;

@@ -34,6 +34,21 @@ impl Binder<'_> {
         !self.placeholders.is_empty()
     }
 
+    /// Lets the clock be a parameter from here on, if a generic plan is being made. The caller must
+    /// put all that it binds afterwards into that plan.
+    pub fn begin_plan(&mut self) {
+        if let Some(arguments) = &self.catalog.arguments {
+            self.clock = arguments.clock();
+        }
+    }
+
+    /// Notes that what is being bound holds only for this execution of the statement.
+    pub(super) fn forbid_generic_plan(&self) {
+        if let Some(arguments) = &self.catalog.arguments {
+            arguments.is_plan_specific.set(true);
+        }
+    }
+
     pub(super) fn bind_parameter(
         &mut self,
         parameter: &Rc<Parameter>,
@@ -41,13 +56,17 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         // SQLite has no static types, so there a parameter is only a value.
         let data_type = if self.dialect.is_sqlite() { None } else { parameter.data_type.get() };
-        let Some(value) = &parameter.value else {
-            let text: Rc<str> = self.placeholders.len().to_string().into();
-            let placeholder = Expr::Literal(Value::Text(Rc::clone(&text)));
-            self.placeholders.push(Placeholder { text, parameter: Rc::clone(parameter) });
-            return Ok(data_type.map_or(placeholder, typed_null));
-        };
-        let mut literal = Expr::Literal(value.clone());
+        let mut literal =
+            match (&parameter.value, parameter.slot.zip(self.catalog.arguments.as_ref())) {
+                (Some(value), _) => Expr::Literal(value.clone()),
+                (None, Some((slot, arguments))) => arguments.parameter(slot),
+                (None, None) => {
+                    let text: Rc<str> = self.placeholders.len().to_string().into();
+                    let placeholder = Expr::Literal(Value::Text(Rc::clone(&text)));
+                    self.placeholders.push(Placeholder { text, parameter: Rc::clone(parameter) });
+                    return Ok(data_type.map_or(placeholder, typed_null));
+                }
+            };
         let Some(data_type) = data_type else { return Ok(literal) };
         self.coerce_literal(&mut literal, data_type, span)?;
         let has_type = self.infer_type(&literal) == Some(data_type);

@@ -48,6 +48,7 @@ impl<'c> Binder<'c> {
 
     /// The session's variables. DDL has none, because a stored expression outlives its session.
     fn variables(&self, call: &FunctionCall) -> SqlResult<&'c Variables> {
+        self.forbid_generic_plan();
         self.catalog.variables.as_deref().ok_or_else(|| {
             let message = format!("{} is not supported in a schema definition", call.name.text);
             SqlError::at(SqlState::FeatureNotSupported, call.name.span, message)

@@ -18,11 +18,11 @@ use super::cast::{cast_expr, strip_literal_cast};
 use super::json::reject_json_comparison;
 use crate::plan::{Aggregate, ChainStep, Expr, Function, PlanExpr};
 use alloc::format;
+use alloc::rc::Rc;
 use shardlab_sql_value::error::{Span, unsupported};
 use shardlab_sql_value::operator::BinaryOp;
 use shardlab_sql_value::{
-    Dialect, SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity, cast,
-    temporal_result_type,
+    SqlError, SqlResult, SqlState, Type, Value, apply_numeric_affinity, temporal_result_type,
 };
 
 impl Binder<'_> {
@@ -31,6 +31,7 @@ impl Binder<'_> {
     pub(super) fn infer_type(&self, expr: &PlanExpr) -> Option<Type> {
         match expr {
             Expr::Literal(value) => literal_type(value),
+            Expr::Parameter(parameter) => literal_type(&parameter.example),
             Expr::Column(id) => self.columns.get(*id as usize).and_then(|info| info.data_type),
             Expr::Chain { first, rest } => self.chain_type(first, rest),
             Expr::Negate(operand) => self.infer_type(operand).map(Type::without_precision),
@@ -205,8 +206,8 @@ impl Binder<'_> {
         // and matches an index or a key that is written that way. The casts stay if a parameter's
         // type is still being inferred, because a later comparison may take that type from them.
         if !self.has_placeholders() {
-            strip_integer_cast(lhs);
-            strip_integer_cast(rhs);
+            self.strip_integer_cast(lhs, span);
+            self.strip_integer_cast(rhs, span);
         }
         // The declared precision of a NUMERIC constant does not affect a comparison either.
         for (operand, data_type) in [(&mut *lhs, left), (&mut *rhs, right)] {
@@ -218,11 +219,11 @@ impl Binder<'_> {
         // A cast of a string literal on the right is evaluated now. The left operand keeps its
         // cast, because IN, BETWEEN and CASE compare it again.
         if let Expr::Cast(inner, data_type) = rhs
-            && let Expr::Literal(value @ Value::Text(_)) = &**inner
+            && matches!(inner.example(), Some(Value::Text(_)))
         {
-            *rhs = Expr::Literal(
-                self.cast_value(value, *data_type).map_err(|error| error.with_span(span))?,
-            );
+            let mut constant = (**inner).clone();
+            self.cast_constant(&mut constant, *data_type, span)?;
+            *rhs = constant;
         }
         match (left, right) {
             (None, Some(data_type)) => self.coerce_string_operand(lhs, data_type, span),
@@ -259,14 +260,14 @@ impl Binder<'_> {
         data_type: Type,
         span: Span,
     ) -> SqlResult<()> {
-        if expr.literal().is_none() && matches!(data_type, Type::Enum(_) | Type::Char(_)) {
+        if expr.example().is_none() && matches!(data_type, Type::Enum(_) | Type::Char(_)) {
             let operand = core::mem::replace(expr, Expr::Literal(Value::Null));
             *expr = cast_expr(operand, self.catalog.declared_type(data_type.without_precision()));
         }
         self.coerce_literal(expr, data_type, span)?;
         // A comparison ignores the padding, and plain text is faster to compare.
-        if let Expr::Literal(Value::Padded(text)) = expr {
-            *expr = Expr::Literal(Value::unpadded(text));
+        if matches!(expr.example(), Some(Value::Padded(_))) {
+            self.cast_constant(expr, Type::Text, span)?;
         }
         Ok(())
     }
@@ -279,11 +280,45 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<()> {
         self.coerce_placeholder(expr, data_type);
-        if let Expr::Literal(value @ Value::Text(_)) = expr {
-            let converted = self.cast_value(value, data_type.without_precision());
-            *value = converted.map_err(|error| error.with_span(span))?;
+        if matches!(expr.example(), Some(Value::Text(_))) {
+            self.cast_constant(expr, data_type.without_precision(), span)?;
         }
         Ok(())
+    }
+
+    /// Casts a literal now, or a parameter whenever it gets its value. Leaves other expressions
+    /// unchanged.
+    pub(super) fn cast_constant(
+        &self,
+        expr: &mut PlanExpr,
+        target: Type,
+        span: Span,
+    ) -> SqlResult<()> {
+        let value = match expr {
+            Expr::Literal(value) => value,
+            Expr::Parameter(parameter) => {
+                let parameter = Rc::make_mut(parameter);
+                parameter.casts.push(target);
+                &mut parameter.example
+            }
+            _ => return Ok(()),
+        };
+        *value = self.cast_value(value, target).map_err(|error| error.with_span(span))?;
+        Ok(())
+    }
+
+    /// Turns an integer constant that is cast to an integer type into the bare constant. The cast
+    /// stays if the constant is out of range, so that it still fails.
+    fn strip_integer_cast(&self, expr: &mut PlanExpr, span: Span) {
+        if let Expr::Cast(inner, data_type) = expr
+            && matches!(inner.example(), Some(Value::Integer(_)))
+            && data_type.is_integer()
+        {
+            let mut constant = (**inner).clone();
+            if self.cast_constant(&mut constant, *data_type, span).is_ok() {
+                *expr = constant;
+            }
+        }
     }
 
     /// As in SQLite: if only the other operand has numeric affinity, `expr` is converted
@@ -346,7 +381,7 @@ impl Binder<'_> {
 }
 
 /// `None` for NULL and for a string, which take their types from the context.
-fn literal_type(value: &Value) -> Option<Type> {
+pub(crate) fn literal_type(value: &Value) -> Option<Type> {
     match value {
         Value::Null | Value::Text(_) => None,
         Value::Boolean(_) => Some(Type::Boolean),
@@ -366,17 +401,5 @@ fn literal_type(value: &Value) -> Option<Type> {
         Value::Enum(value) => Some(Type::Enum(value.type_id)),
         Value::Record(_) => Some(Type::Record),
         Value::Array(array) => array.element_type.array_of(),
-    }
-}
-
-/// Turns an integer literal that is cast to an integer type into the bare literal. The cast stays
-/// if the literal is out of range, so that it still fails.
-fn strip_integer_cast(expr: &mut PlanExpr) {
-    if let Expr::Cast(inner, data_type) = expr
-        && let Expr::Literal(value @ Value::Integer(_)) = &**inner
-        && data_type.is_integer()
-        && let Ok(converted) = cast(value, *data_type, Dialect::Postgres)
-    {
-        *expr = Expr::Literal(converted);
     }
 }

@@ -14,15 +14,16 @@
 use super::partitioning::EquiKey;
 use super::prune::prune_shards;
 use super::{Exchange, Fragment, Location, OuterScope, Partitioning, Planner, Stage, StageKind};
+use crate::catalog::Table;
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use crate::optimizer::{has_subquery, has_volatile_call, is_volatile_plan};
 use crate::plan::size::compiled_bytes;
 use crate::plan::{
     ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp, LogicalPlan, OrderKey, PlanExpr,
 };
-use crate::storage::Sharding;
 use alloc::boxed::Box;
 use alloc::format;
+use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_value::operator::Comparison;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
@@ -248,7 +249,7 @@ impl Planner<'_> {
         let mut is_colocated = true;
         match &query.operation {
             LogicalOp::Scan(table) => {
-                return self.is_scan_colocated(&table.sharding, query, conditions, fragment);
+                return self.is_scan_colocated(table, query, conditions, fragment);
             }
             LogicalOp::Filter(input, conditions) => {
                 is_colocated = self.is_subquery_colocated(input, conditions, fragment);
@@ -269,12 +270,12 @@ impl Planner<'_> {
     /// Whether the rows of `scan` that satisfy `conditions` are on the shard of the outer row.
     fn is_scan_colocated(
         &self,
-        sharding: &Sharding,
+        table: &Rc<Table>,
         scan: &LogicalPlan,
         conditions: &[PlanExpr],
         outer: &Fragment,
     ) -> bool {
-        let rule = &sharding.rule;
+        let (sharding, rule) = (&table.sharding, &table.sharding.rule);
         if self.shard_count == 1 || rule.is_reference() {
             return true;
         }
@@ -282,7 +283,9 @@ impl Planner<'_> {
         let key = sharding.key_column_ids(&scan.columns);
         // If all outer rows are on one shard, the scan may be pruned to that same shard.
         if shards.len() == 1
-            && prune_shards(rule, &key, self.shard_count, conditions)
+            && self
+                .choose_shards(table, &scan.columns, conditions)
+                .or_else(|| prune_shards(rule, &key, self.shard_count, conditions))
                 .is_some_and(|pruned| pruned == *shards)
         {
             return true;

@@ -268,7 +268,7 @@ impl Planner<'_> {
         let is_column = |expr: &PlanExpr| *expr == Expr::Column(column);
         // Outer references are available only if the subquery runs on the shard.
         let is_constant = |expr: &PlanExpr| match expr {
-            Expr::Literal(_) => true,
+            Expr::Literal(_) | Expr::Parameter(_) => true,
             Expr::Column(id) => {
                 self.in_shard_subquery && !columns.contains(id) && self.is_outer(*id)
             }

@@ -34,6 +34,7 @@ mod eager_aggregate;
 mod explain;
 mod filter;
 mod function_scan;
+mod generic;
 mod index_match;
 mod join;
 mod join_movement;
@@ -56,6 +57,7 @@ pub use join::JoinStrategy;
 pub use prune::prune_shards;
 pub use scan::SEQ_SCAN_MAX_ROWS;
 
+use crate::catalog::{Catalog, Table};
 use crate::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
 use crate::optimizer::{has_subquery, has_volatile_call};
 use crate::plan::size::{COLUMN_ID_BYTES, NODE_BYTES, columns_bytes, plan_bytes};
@@ -69,8 +71,9 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
-use core::cell::Cell;
+use core::cell::{Cell, RefCell};
 use cost::NO_ROW_CAP;
+use generic::ShardChoice;
 use partitioning::Partitioning;
 use shardlab_sql_value::logical_time::Timestamp;
 use shardlab_sql_value::memory::MemoryBudget;
@@ -89,10 +92,14 @@ pub struct DistributedPlan {
     /// The memory to charge while the plan runs. This includes the logical plan, whose constants
     /// the stages share.
     pub size_bytes: u64,
+    /// The choices of shards that a generic plan rests on. Empty for any other plan.
+    shard_choices: Vec<ShardChoice>,
+    /// The table of each scan in a generic plan. Empty for any other plan.
+    pub scanned_tables: Vec<Rc<Table>>,
 }
 
 /// One step of a distributed plan, whose output later steps can read.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Stage {
     pub kind: StageKind,
     /// Whether the output is collected into a hash set, for `IN (subquery)` lookups.
@@ -100,7 +107,7 @@ pub struct Stage {
 }
 
 /// Where a stage runs, and what it computes.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub enum StageKind {
     /// Runs on shards and gathers the results.
     Remote {
@@ -128,7 +135,7 @@ pub enum StageKind {
 }
 
 /// Sends the output of an earlier stage to shards.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Exchange {
     pub source_stage: usize,
     /// `None` sends all rows to every shard.
@@ -136,7 +143,7 @@ pub struct Exchange {
 }
 
 /// Routes each row of an exchange to the shard that would store it in a table with this sharding.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Repartition {
     pub sharding: Sharding,
     pub shard_count: usize,
@@ -175,7 +182,7 @@ struct OuterScope {
 }
 
 /// Optional rewrites, applied wherever valid regardless of cost.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Rewrites {
     /// Turns EXISTS into a join if shards cannot evaluate it locally.
     pub semi_join: bool,
@@ -211,6 +218,10 @@ pub struct Planner<'p> {
     pub target_shard: Option<usize>,
     /// The budget that the plan must fit into, beside what is already charged to it.
     pub memory: MemoryBudget,
+    /// Set for a generic plan, to the catalog that holds the statement's arguments.
+    pub catalog: Option<&'p Catalog>,
+    shard_choices: RefCell<Vec<ShardChoice>>,
+    scanned_tables: Vec<Rc<Table>>,
     /// The size of the plan so far (see `memory.rs`).
     size_bytes: Cell<u64>,
     stages: Vec<Stage>,
@@ -251,6 +262,9 @@ impl<'p> Planner<'p> {
             target_shard: None,
             rewrites: Rewrites::default(),
             memory: MemoryBudget::default(),
+            catalog: None,
+            shard_choices: RefCell::default(),
+            scanned_tables: Vec::new(),
             size_bytes: Cell::new(0),
             stages: Vec::new(),
             async_indexes: Vec::new(),
@@ -274,6 +288,8 @@ impl<'p> Planner<'p> {
             explain,
             async_indexes: self.async_indexes,
             size_bytes: self.size_bytes.get(),
+            shard_choices: self.shard_choices.into_inner(),
+            scanned_tables: self.scanned_tables,
         })
     }
 

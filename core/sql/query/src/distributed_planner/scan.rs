@@ -84,6 +84,7 @@ impl Planner<'_> {
         let row_counts = self.row_counts.get(&table.name);
         let total_rows: u64 = row_counts.map_or(0, |row_counts| row_counts.iter().sum());
         let rule = &table.sharding.rule;
+        self.scanned_tables.extend(self.catalog.map(|_| Rc::clone(table)));
         // A subquery that runs on a shard reads that shard's rows, wherever its parent is placed.
         let (location, estimated_rows) = if rule.is_reference() {
             let rows = row_counts.and_then(|counts| counts.first().copied()).unwrap_or(0);
@@ -92,7 +93,9 @@ impl Planner<'_> {
             (Location::Anywhere, total_rows)
         } else {
             let shard_key = table.sharding.key_column_ids(columns);
-            let shards = self.select_shards(rule, &shard_key, conditions);
+            let shards = self
+                .choose_shards(table, columns, conditions)
+                .unwrap_or_else(|| self.select_shards(rule, &shard_key, conditions));
             if shards.is_empty() {
                 let label = || format!("Empty Result (all shards of {} pruned)", table.name);
                 return Ok(Fragment::empty(columns, self.explain_node(label, Vec::new())));

@@ -11,6 +11,7 @@
 
 use super::correlated_lookup::without_plain_select_list;
 use super::{ColumnSlot, Executor, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
+use crate::plan::unknown_value;
 use crate::plan::{ChainStep, Expr, Function, WhenClause};
 use alloc::format;
 use shardlab_sql_syntax::ast::LikeOptions;
@@ -328,6 +329,7 @@ impl Executor<'_> {
     pub fn evaluate(&self, expr: &PhysicalExpr, row: &[Value]) -> SqlResult<Value> {
         match expr {
             Expr::Literal(value) => Ok(value.clone()),
+            Expr::Parameter(_) => Err(unknown_value()),
             Expr::Column(ColumnSlot::Local(pos)) => {
                 Ok(row.get(*pos).cloned().unwrap_or(Value::Null))
             }

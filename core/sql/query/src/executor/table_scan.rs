@@ -11,6 +11,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+use smallvec::SmallVec;
 
 impl Executor<'_> {
     /// Reads a local table. `conditions` only let the store skip time partitions, so the caller
@@ -65,7 +66,7 @@ impl Executor<'_> {
         ranges: &[IndexRange],
         emit: RowVisitor<'_>,
     ) -> SqlResult<RowFlow> {
-        let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<Vec<Value>> {
+        let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<SmallVec<Value, 4>> {
             exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
         };
         let mut seen_prefixes = KeyInterner::default();

@@ -29,7 +29,9 @@ pub(crate) fn bare_literal(expr: &PlanExpr) -> Option<&Value> {
 
 /// Whether `expr` is an operation on literals.
 pub(crate) fn is_foldable(expr: &PlanExpr) -> bool {
-    if matches!(expr, Expr::Literal(_) | Expr::Column(_)) || expr.subquery().is_some() {
+    if matches!(expr, Expr::Literal(_) | Expr::Parameter(_) | Expr::Column(_))
+        || expr.subquery().is_some()
+    {
         return false;
     }
     let mut is_constant = true;

@@ -80,12 +80,11 @@ fn equated_key(branch: &PlanExpr) -> Option<EquatedKey> {
 }
 
 /// The condition that `column` equals one of `values`.
-pub(super) fn membership(column: ColumnId, values: &[Value]) -> PlanExpr {
+pub(super) fn membership(column: ColumnId, values: &[PlanExpr]) -> PlanExpr {
     let column = Expr::Column(column);
     if let [value] = values {
-        return Expr::Compare(Comparison::Equal, (column, Expr::Literal(value.clone())).into());
+        return Expr::Compare(Comparison::Equal, (column, value.clone()).into());
     }
-    let list = values.iter().cloned().map(Expr::Literal).collect();
-    let condition = Expr::In { operand: column.into(), list, negated: false };
+    let condition = Expr::In { operand: column.into(), list: values.to_vec(), negated: false };
     as_key_list(&condition).unwrap_or(condition)
 }

@@ -9,10 +9,11 @@
 //! A list may hold more values than can really occur, but never fewer. Of two lists for one column,
 //! the shorter is kept. Their intersection would be tighter, but either list is correct.
 
-use crate::plan::{ColumnComparison, ColumnId, Expr, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{ColumnId, Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
+use core::borrow::Borrow;
 use shardlab_sql_value::operator::Comparison;
 use shardlab_sql_value::{Dialect, Type, Value, cast};
 
@@ -22,8 +23,8 @@ const MAX_VALUES: usize = 4_096;
 /// thousands of casts. Only lists up to this length are copied.
 const MAX_CONVERTED_VALUES: usize = 64;
 
-/// A sorted list of values, without duplicates or NULL.
-type ValueList = Rc<[Value]>;
+/// Literals in sorted order, without duplicates or NULL, or else the parameters of a generic plan.
+type ValueList = Rc<[PlanExpr]>;
 
 /// The possible values of some columns. A column without a list may hold anything.
 ///
@@ -34,22 +35,24 @@ pub(super) struct KnownValues {
     lists: BTreeMap<ColumnId, ValueList>,
 }
 
-/// Builds a list from items in which `None` stands for an unknown value. Returns `None` if any
-/// value is unknown or inexact, or if there are too many.
-fn value_list<'v>(items: impl IntoIterator<Item = Option<&'v Value>>) -> Option<ValueList> {
+/// Builds a list from items in which `None` stands for an unknown value. Returns `None` if any item
+/// is not an exact literal or parameter, or if there are too many.
+fn value_list(items: impl IntoIterator<Item = Option<impl Borrow<PlanExpr>>>) -> Option<ValueList> {
     let mut values = Vec::new();
     for item in items {
-        let value = item?;
+        let item = item?;
+        let value = item.borrow().example()?;
         // Equality through an inexact type is not transitive: two decimals can equal one double.
         let is_inexact = matches!(value, Value::Float4(_) | Value::Real(_) | Value::Numeric(_));
         if is_inexact || values.len() == MAX_VALUES {
             return None;
         }
-        values.push(value.clone());
+        if !value.is_null() {
+            values.push(item.borrow().clone());
+        }
     }
-    values.retain(|value| !value.is_null());
-    values.sort();
-    values.dedup();
+    values.sort_by(|left, right| left.literal().cmp(&right.literal()));
+    values.dedup_by(|left, right| left.literal().is_some() && left.literal() == right.literal());
     Some(values.into())
 }
 
@@ -86,7 +89,7 @@ impl KnownValues {
     pub(super) fn of_output(plan: &LogicalPlan) -> Self {
         let mut known = match &plan.operation {
             LogicalOp::Values(rows) => Self::by_position(plan, |position| {
-                value_list(rows.iter().map(|row| row.get(position)?.literal()))
+                value_list(rows.iter().map(|row| row.get(position)))
             }),
             LogicalOp::Project(_, exprs) => Self::of_projection(plan, exprs),
             LogicalOp::Aggregate(aggregation) => Self::of_projection(plan, &aggregation.keys),
@@ -132,18 +135,17 @@ impl KnownValues {
     /// The values to which `expr` can evaluate; `None` if they are unknown.
     fn values_of(&self, expr: &PlanExpr) -> Option<ValueList> {
         match expr {
-            Expr::Literal(value) => value_list([Some(value)]),
+            Expr::Literal(_) | Expr::Parameter(_) => value_list([Some(expr)]),
             Expr::Column(id) => self.get(*id).cloned(),
             Expr::Cast(operand, to @ (Type::Integer | Type::BigInt | Type::Uuid)) => {
                 // Where these casts succeed in PostgreSQL, they do not depend on the dialect.
-                let convert = |value| cast(value, *to, Dialect::Postgres).ok();
+                let convert = |value: &PlanExpr| {
+                    cast(value.literal()?, *to, Dialect::Postgres).ok().map(Expr::Literal)
+                };
                 let values = self.values_of(operand)?;
-                let converted: Vec<_> = values.iter().map(convert).collect();
-                let converted = value_list(converted.iter().map(Option::as_ref))?;
+                let converted = value_list(values.iter().map(convert))?;
                 // An unchanged list is shared instead of copied, so it may have any length.
-                let is_unchanged = converted.len() == values.len()
-                    && converted.iter().zip(&*values).all(|(new, old)| new.is_identical(old));
-                if is_unchanged {
+                if converted == values {
                     return Some(values);
                 }
                 (converted.len() <= MAX_CONVERTED_VALUES).then_some(converted)
@@ -161,18 +163,20 @@ impl KnownValues {
     /// The lists then describe only the rows that satisfy all the conditions.
     pub(super) fn assume_literals(&mut self, conditions: &[PlanExpr]) {
         for condition in conditions {
-            if let Some(ColumnComparison { column, op: Comparison::Equal, value }) =
-                condition.as_column_comparison()
-            {
-                self.narrow(*column, value_list([Some(value)]));
-            }
             match condition {
+                Expr::Compare(Comparison::Equal, operands) => {
+                    let (left, right) = &**operands;
+                    self.narrow_operand(left, value_list([Some(right)]));
+                    self.narrow_operand(right, value_list([Some(left)]));
+                }
                 Expr::In { operand, list, negated: false } => {
-                    self.narrow_operand(operand, value_list(list.iter().map(Expr::literal)));
+                    self.narrow_operand(operand, value_list(list.iter().map(Some)));
                 }
                 Expr::InKeys(operands, keys) => {
                     for (position, operand) in operands.iter().enumerate() {
-                        let values = value_list(keys.keys().map(|key| key.get(position)));
+                        let values = value_list(
+                            keys.keys().map(|key| key.get(position).cloned().map(Expr::Literal)),
+                        );
                         self.narrow_operand(operand, values);
                     }
                 }

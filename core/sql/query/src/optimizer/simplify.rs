@@ -40,9 +40,10 @@ fn take(expr: &mut PlanExpr) -> PlanExpr {
     core::mem::replace(expr, Expr::Literal(Value::Null))
 }
 
-/// Whether `expr` contains neither a column nor a subquery.
+/// Whether `expr` contains no column, parameter or subquery.
 fn is_constant(expr: &PlanExpr) -> bool {
-    let mut result = !matches!(expr, Expr::Column(_)) && expr.subquery().is_none();
+    let mut result =
+        !matches!(expr, Expr::Column(_) | Expr::Parameter(_)) && expr.subquery().is_none();
     expr.for_each_child(&mut |child| result = result && is_constant(child));
     result
 }

@@ -54,6 +54,7 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
     };
     let not_prefix = |negated: bool| if negated { "NOT " } else { "" };
     *text += &match expr {
+        Expr::Parameter(parameter) => format!("${}", parameter.slot + 1),
         Expr::Literal(Value::Null) => "NULL".to_string(),
         Expr::Literal(Value::Text(string)) => format!("'{}'", string.replace('\'', "''")),
         Expr::Literal(value) => value.to_text(shardlab_sql_value::Dialect::Postgres),

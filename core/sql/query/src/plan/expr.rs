@@ -4,7 +4,7 @@
 //! uses column IDs and nested logical plans, whereas a physical plan uses row offsets and compiled
 //! subplans. One generic type serves both, and [`Expr::rewrite`] converts between them.
 
-use super::Function;
+use super::{Function, Parameter};
 use crate::executor::KeyInterner;
 use crate::functions::Builtin;
 use crate::types::DeclaredType;
@@ -21,6 +21,8 @@ use shardlab_sql_value::{SqlResult, Type, Value};
 #[derive(Clone, Debug)]
 pub enum Expr<C, Q> {
     Literal(Value),
+    /// Stands for a literal in a generic plan.
+    Parameter(Rc<Parameter>),
     Column(C),
     /// Left-associative operators of equal precedence, such as `a + b - c`, stored flat.
     Chain {
@@ -138,6 +140,7 @@ impl<C, Q> Expr<C, Q> {
         }
         Ok(match self {
             Self::Literal(value) => Expr::Literal(value.clone()),
+            Self::Parameter(parameter) => Expr::Parameter(Rc::clone(parameter)),
             Self::Column(column) => return rewriter.column(column),
             Self::Chain { first, rest } => {
                 let first = rewrite_boxed(first, rewriter)?;
@@ -231,7 +234,11 @@ impl<C, Q> Expr<C, Q> {
 
     fn visit_children<'e>(&'e self, visit: &mut dyn FnMut(&'e Self)) {
         match self {
-            Self::Literal(_) | Self::Column(_) | Self::ScalarSubquery(_) | Self::Exists(_) => {}
+            Self::Literal(_)
+            | Self::Parameter(_)
+            | Self::Column(_)
+            | Self::ScalarSubquery(_)
+            | Self::Exists(_) => {}
             Self::Chain { first, rest } => {
                 visit(first);
                 rest.iter().for_each(|step| visit(&step.operand));
@@ -278,6 +285,66 @@ impl<C, Q> Expr<C, Q> {
         }
     }
 
+    /// Like `for_each_child`, but lets `visit` change the children or stop with an error.
+    pub(super) fn try_for_each_child_mut<'e>(
+        &'e mut self,
+        visit: &mut dyn FnMut(&'e mut Self) -> SqlResult<()>,
+    ) -> SqlResult<()> {
+        match self {
+            Self::Literal(_)
+            | Self::Parameter(_)
+            | Self::Column(_)
+            | Self::ScalarSubquery(_)
+            | Self::Exists(_) => Ok(()),
+            Self::Chain { first, rest } => {
+                visit(first)?;
+                rest.iter_mut().try_for_each(|step| visit(&mut step.operand))
+            }
+            Self::Compare(_, operands) | Self::IsDistinct { operands, .. } => {
+                let (left, right) = &mut **operands;
+                [left, right].into_iter().try_for_each(visit)
+            }
+            Self::And(exprs) | Self::Or(exprs) | Self::Call(_, exprs) | Self::InKeys(exprs, _) => {
+                exprs.iter_mut().try_for_each(visit)
+            }
+            Self::Not(operand)
+            | Self::Negate(operand)
+            | Self::BitNot(operand)
+            | Self::IsNull { operand, .. }
+            | Self::IsTruth { operand, .. }
+            | Self::Cast(operand, _)
+            | Self::Convert(operand, _)
+            | Self::Coerce(operand, _)
+            | Self::InSubquery { operand, .. } => visit(operand),
+            Self::Between { operands, .. } => {
+                let (tested, low, high) = &mut **operands;
+                [tested, low, high].into_iter().try_for_each(visit)
+            }
+            Self::In { operand, list, .. } => {
+                visit(operand)?;
+                list.iter_mut().try_for_each(visit)
+            }
+            Self::Like(operands, _) => {
+                let (text, pattern, escape) = &mut **operands;
+                [text, pattern].into_iter().chain(escape).try_for_each(visit)
+            }
+            Self::Case { operand, arms, otherwise } => {
+                let arms = arms.iter_mut().flat_map(|WhenClause { when, then }| [when, then]);
+                let (operand, otherwise) = (operand.as_deref_mut(), otherwise.as_deref_mut());
+                operand.into_iter().chain(arms).chain(otherwise).try_for_each(visit)
+            }
+        }
+    }
+
+    pub(super) fn subquery_mut(&mut self) -> Option<&mut Q> {
+        match self {
+            Self::InSubquery { query, .. } | Self::ScalarSubquery(query) | Self::Exists(query) => {
+                Some(query)
+            }
+            _ => None,
+        }
+    }
+
     /// The subquery of this node itself, ignoring children.
     pub fn subquery(&self) -> Option<&Q> {
         match self {
@@ -309,6 +376,15 @@ impl<C, Q> Expr<C, Q> {
                 Some(SetReturningCall { builtin, args })
             }
             _ => None,
+        }
+    }
+
+    /// The value of a literal, or one of the same type for a parameter.
+    pub(crate) fn example(&self) -> Option<&Value> {
+        if let Self::Parameter(parameter) = self {
+            Some(&parameter.example)
+        } else {
+            self.literal()
         }
     }
 

@@ -20,6 +20,8 @@ impl<C: PartialEq, Q: PartialEq> PartialEq for Expr<C, Q> {
         match self {
             Self::Literal(value) => matches!(other,
                 Self::Literal(other_value) if value.is_identical(other_value)),
+            Self::Parameter(parameter) => matches!(other,
+                Self::Parameter(other_parameter) if parameter == other_parameter),
             Self::Column(column) => matches!(other,
                 Self::Column(other_column) if column == other_column),
             Self::Chain { first, rest } => matches!(other,

@@ -23,6 +23,7 @@ mod display;
 mod expr;
 mod function;
 mod identity;
+mod parameter;
 pub mod size;
 
 pub use column_set::ColumnSet;
@@ -31,6 +32,8 @@ pub use display::format_expr;
 pub(crate) use expr::SetReturningCall;
 pub use expr::{ChainStep, ColumnComparison, Expr, ExprRewriter, WhenClause};
 pub use function::{Aggregate, Function, Signature, Statistic, WindowFunction};
+pub(crate) use parameter::unknown_value;
+pub use parameter::{Arguments, Parameter};
 
 use crate::catalog::Table;
 use alloc::boxed::Box;

@@ -44,6 +44,7 @@ pub(crate) fn columns_bytes(columns: &[ColumnInfo]) -> u64 {
 pub(crate) fn node_bytes(expr: &PlanExpr) -> u64 {
     let contents = match expr {
         Expr::Literal(value) => payload_bytes(value),
+        Expr::Parameter(parameter) => payload_bytes(&parameter.example),
         Expr::InKeys(operands, keys) => VALUE_BYTES * operands.len() as u64 * keys.len() as u64,
         _ => expr.subquery().map_or(0, |query| plan_bytes(query)),
     };

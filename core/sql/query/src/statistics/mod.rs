@@ -72,6 +72,11 @@ impl Statistics {
         self.distributions.get(column)
     }
 
+    #[must_use]
+    pub fn is_analyzed(&self) -> bool {
+        !self.distributions.is_empty()
+    }
+
     fn merge(&mut self, other: &Self) {
         if other.analyzed_at > self.analyzed_at {
             self.distributions = Rc::clone(&other.distributions);

@@ -66,7 +66,9 @@ impl Cluster {
         let catalog = Rc::clone(self.gateway.catalog());
         if let Statement::Execute(_) | Statement::Explain(..) = statement {
             let unexpanded = Rc::new(statement.clone());
-            return match self.gateway.with_session(session, |cx| cx.expand_execute(unexpanded)) {
+            return match self.gateway.with_session(session, |cx| {
+                cx.expand_execute(unexpanded, /* form */ &mut None)
+            }) {
                 Ok(expanded) => Some(self.gateway.analyze_call(&catalog, routed_part(&expanded)?)),
                 Err(error) => Some(Err(error.message.clone())),
             };

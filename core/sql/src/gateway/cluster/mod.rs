@@ -11,7 +11,6 @@
 //! `client_session` for servers, `prepared` for fast point lookups, and `reference` for checkers.
 
 pub(super) mod client_session;
-pub(super) mod prepared;
 pub(super) mod reference;
 
 use super::{Gateway, Job, JobStep, Reply, Responses, Round, RoutedRequest};
@@ -24,6 +23,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 use shardlab_base::{BudgetRef, Duration, Time};
 use shardlab_sql_query::Settings;
+use shardlab_sql_syntax::ParsedStatement;
 use shardlab_sql_syntax::parse;
 use shardlab_sql_syntax::statement::JobCommand;
 use shardlab_sql_syntax::statement::Statement;
@@ -175,13 +175,20 @@ impl Cluster {
 
     /// Runs a script in session 0, stopping at the first error.
     pub fn run(&mut self, text: &str) -> SqlResult<Vec<Reply>> {
+        if let Some(job) = self.gateway.job_from_cache(DEFAULT_SESSION, text) {
+            return self.run_job(job).map(|reply| vec![reply]);
+        }
         let statements = parse(text, self.gateway.settings.dialect)?;
-        statements.into_iter().map(|parsed| self.run_statement(parsed.statement)).collect()
+        statements.into_iter().map(|parsed| self.run_statement(parsed)).collect()
     }
 
     /// Runs a statement in session 0. Fails instead of blocking.
-    pub fn run_statement(&mut self, statement: Statement) -> SqlResult<Reply> {
-        let Progress::Done(reply) = self.start_owned(DEFAULT_SESSION, statement) else {
+    pub fn run_statement(&mut self, statement: impl Into<ParsedStatement>) -> SqlResult<Reply> {
+        self.run_job(Job::new(DEFAULT_SESSION, statement.into()))
+    }
+
+    fn run_job(&mut self, job: Job) -> SqlResult<Reply> {
+        let Progress::Done(reply) = self.start_unless_blocked(DEFAULT_SESSION, job) else {
             self.cancel(DEFAULT_SESSION);
             return Err(SqlError::new(
                 SqlState::LockNotAvailable,
@@ -193,16 +200,16 @@ impl Cluster {
 
     /// Starts a statement. If the session is blocked, the new statement fails and the blocked one
     /// keeps waiting.
-    pub fn start(&mut self, session: u32, statement: &Statement) -> Progress {
-        self.start_owned(session, statement.clone())
+    pub fn start(&mut self, session: u32, statement: impl Into<ParsedStatement>) -> Progress {
+        self.start_unless_blocked(session, Job::new(session, statement.into()))
     }
 
-    fn start_owned(&mut self, session: u32, statement: Statement) -> Progress {
+    fn start_unless_blocked(&mut self, session: u32, job: Job) -> Progress {
         if let Err(error) = self.check_not_blocked(session) {
             return Progress::Done(Err(error));
         }
         self.drop_orphaned_relations();
-        self.start_job(session, Job::new(session, Rc::new(statement)))
+        self.start_job(session, job)
     }
 
     /// A session runs one statement at a time, because two jobs would share its transaction.
@@ -275,7 +282,7 @@ impl Cluster {
     /// Runs the jobs that have lost their statements. One that has to wait becomes an orphan again.
     fn resume_orphaned_jobs(&mut self) {
         for id in self.service.durable().orphaned_jobs().collect::<Vec<_>>() {
-            let job = Job::new(ROLLBACK_SESSION, Rc::new(Statement::Job(JobCommand::Resume(id))));
+            let job = Job::new(ROLLBACK_SESSION, Statement::Job(JobCommand::Resume(id)).into());
             self.drive(&mut Task { job, round: None });
             self.gateway.close_session(ROLLBACK_SESSION);
             self.run_background_jobs();

@@ -84,7 +84,7 @@ impl Cluster {
             cx.reset_memory()?;
             cx.session.statements.clear();
             cx.prepare_statement(prepare)?;
-            cx.expand_execute(execute)
+            cx.expand_execute(execute, /* form */ &mut None)
         })
     }
 

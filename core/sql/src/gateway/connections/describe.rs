@@ -100,7 +100,7 @@ impl SessionContext<'_> {
         let declared = declared
             .iter()
             .map(|data_type| Parameter::new(data_type.map(Type::without_precision), None));
-        let ParameterizedStatement { statement, parameters } =
+        let ParameterizedStatement { statement, parameters, .. } =
             parse_with_parameters(text, dialect, declared.collect())?;
         // The syntax tree shares these parameters, and planning stores their types in them.
         let parameter_types =

@@ -11,7 +11,7 @@ use shardlab_sql_syntax::ast::Ident;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState, parse_boolean};
 
 /// The options of one session. Flags are named so that `false` is their default.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct SessionOptions {
     /// Reject statements that the routing analysis classifies as scatters.
     pub(crate) rejects_scatter: bool,

@@ -1,9 +1,9 @@
 //! Prepared statements. Preparing stores only the text and the inferred types. Each execution is
-//! parsed and planned anew with its arguments, like a custom plan in PostgreSQL, because the
-//! arguments determine the shards.
+//! parsed with its arguments, and then shares the plan cache with the statements that have literals.
 
 use super::describe::ColumnDescription;
 use crate::gateway::SessionContext;
+use crate::gateway::queries::plan_cache::StatementForm;
 use crate::gateway::reply::command_complete;
 use crate::gateway::state::JobState;
 use crate::txn::Timestamp;
@@ -12,6 +12,7 @@ use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_sql_syntax::ParsedStatement;
 use shardlab_sql_syntax::ast::Parameter;
 use shardlab_sql_syntax::parse_with_parameters;
 use shardlab_sql_syntax::statement::{Execute, Prepare, Statement};
@@ -35,7 +36,7 @@ pub struct PreparedStatement {
 impl PreparedStatement {
     /// The statement with `arguments` for its parameters. Text is converted to a parameter's type
     /// when the statement runs.
-    pub fn bind(&self, arguments: &[Value]) -> SqlResult<Statement> {
+    pub fn bind(&self, arguments: &[Value]) -> SqlResult<ParsedStatement> {
         let (expected, found) = (self.parameter_types.len(), arguments.len());
         if expected != found {
             let message = format!("wrong number of parameters: expected {expected}, found {found}");
@@ -44,7 +45,8 @@ impl PreparedStatement {
         let parameters = self.parameter_types.iter().zip(arguments);
         let parameters =
             parameters.map(|(data_type, value)| Parameter::new(*data_type, Some(value.clone())));
-        Ok(parse_with_parameters(&self.text, self.dialect, parameters.collect())?.statement)
+        let bound = parse_with_parameters(&self.text, self.dialect, parameters.collect())?;
+        Ok(ParsedStatement { template: bound.template, ..bound.statement.into() })
     }
 }
 
@@ -121,18 +123,26 @@ impl SessionContext<'_> {
         Ok(current)
     }
 
-    /// Replaces EXECUTE with the statement that it runs.
-    pub(crate) fn expand_execute(&mut self, statement: Rc<Statement>) -> SqlResult<Rc<Statement>> {
+    /// Replaces EXECUTE with the statement that it runs, and `form` with that of this statement.
+    pub(crate) fn expand_execute(
+        &mut self,
+        statement: Rc<Statement>,
+        form: &mut Option<StatementForm>,
+    ) -> SqlResult<Rc<Statement>> {
         match &*statement {
-            Statement::Execute(execute) => self.bind_execute(execute).map(Rc::new),
-            Statement::Explain(options, inner) if let Statement::Execute(execute) = &**inner => {
-                Ok(Rc::new(Statement::Explain(*options, self.bind_execute(execute)?.into())))
+            Statement::Execute(execute) => {
+                let bound = self.bind_execute(execute)?;
+                *form = bound.template.map(StatementForm::Parsed);
+                Ok(bound.statement.into())
             }
+            Statement::Explain(options, inner) if let Statement::Execute(execute) = &**inner => Ok(
+                Rc::new(Statement::Explain(*options, self.bind_execute(execute)?.statement.into())),
+            ),
             _ => Ok(statement),
         }
     }
 
-    fn bind_execute(&mut self, execute: &Execute) -> SqlResult<Statement> {
+    fn bind_execute(&mut self, execute: &Execute) -> SqlResult<ParsedStatement> {
         let prepared = self.revalidate(&execute.name.text)?;
         let mut binder = self.binder();
         let arguments = execute.arguments.iter().enumerate().map(|(position, argument)| {

@@ -63,6 +63,16 @@ pub(crate) enum Continuation {
     Write(Box<WriteExecution>),
 }
 
+impl Continuation {
+    /// Whether expressions with calls such as `nextval` have been taken out of the plan.
+    pub(crate) fn calls_sequences(&self) -> bool {
+        match self {
+            Self::Update { options, .. } => options.deferred_outputs.is_some(),
+            _ => matches!(self, Self::CallSequences(..)),
+        }
+    }
+}
+
 /// The purpose of a read, which limits the plans that the distributed planner may choose.
 #[derive(Clone, Copy)]
 pub(super) enum ReadMode<'s> {
@@ -126,6 +136,8 @@ impl SessionContext<'_> {
         }
         planner.memory = self.session.memory.clone();
         planner.repartition_rule = self.gateway.catalog.layout.repartition_rule();
+        planner.catalog = Some(&self.gateway.catalog).filter(|catalog| catalog.arguments.is_some());
+        self.gateway.plan_count.update(|count| count + 1);
         planner.target_shard = self.target_shard;
         let distributed_plan = planner.build_plan(&plan)?;
         let mut read = QueryExecution::new(distributed_plan, self.settings());
@@ -146,16 +158,13 @@ impl SessionContext<'_> {
         if !query.locks.is_empty() && explain.is_none() {
             let mut binder =
                 Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
+            binder.begin_plan();
             let LockingQuery { query: bound, locking } = binder.bind_locking(query)?;
             return self.plan_locking_select(bound.plan, &binder.columns, locking);
         }
-        if explain.is_none()
-            && let Some(state) = self.start_from_cached_plan(query)
-        {
-            return Ok(state);
-        }
         let mut binder =
             Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
+        binder.begin_plan();
         let mut bound = binder.bind(query)?;
         let deferred = binder.defer_sequence_calls(&mut bound.plan)?;
         // EXPLAIN ANALYZE ends with the read phase, so it would silently skip the deferred calls.
@@ -170,7 +179,6 @@ impl SessionContext<'_> {
         let mode = if may_be_stale { ReadMode::AllowStaleIndexes } else { ReadMode::Snapshot };
         let read = self.plan_read_with(bound.plan, &binder.columns, explain.is_some(), mode)?;
         if explain.is_none() {
-            self.cache_plan(query, &read, &bound.output_names);
             let async_indexes = &read.distributed_plan().async_indexes;
             self.session.trace.async_indexes.extend_from_slice(async_indexes);
         }

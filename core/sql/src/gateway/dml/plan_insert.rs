@@ -44,6 +44,7 @@ impl SessionContext<'_> {
         };
         let mut binder =
             Binder::new(&self.gateway.catalog, &self.settings()).within(&self.session.memory);
+        binder.begin_plan();
         // The target columns determine the types of VALUES, unless its rows are first compared.
         binder.is_insert_source = matches!(rows.first, QueryTerm::Values(..))
             && rows.set_operations.is_empty()

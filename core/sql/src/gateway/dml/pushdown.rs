@@ -54,7 +54,7 @@ struct PushdownPlan {
 
 /// A whole query as one fragment, with the shards that must run it.
 struct ShardQuery {
-    fragment: PhysicalPlan,
+    fragment: Rc<PhysicalPlan>,
     shards: Vec<usize>,
 }
 
@@ -65,15 +65,14 @@ fn as_shard_query(plan: &DistributedPlan) -> Option<ShardQuery> {
     let StageKind::Remote { physical_plan, shards, any_shard: false, .. } = &stage.kind else {
         return None;
     };
-    let fragment = (**physical_plan).clone();
     let fragment = match &plan.root {
-        PhysicalPlan::StageOutput(0) => fragment,
+        PhysicalPlan::StageOutput(0) => Rc::clone(physical_plan),
         PhysicalPlan::Project(input, exprs)
             if **input == PhysicalPlan::StageOutput(0)
                 && !exprs.iter().any(has_subquery)
                 && !exprs.iter().any(has_volatile_call) =>
         {
-            PhysicalPlan::Project(Box::new(fragment), exprs.clone())
+            PhysicalPlan::Project(Box::new((**physical_plan).clone()), exprs.clone()).into()
         }
         _ => return None,
     };

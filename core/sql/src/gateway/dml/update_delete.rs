@@ -64,6 +64,7 @@ impl SessionContext<'_> {
             returning,
             ..WriteOptions::default()
         };
+        binder.begin_plan();
         if let Some(filter) = &update.filter {
             plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
         }
@@ -155,6 +156,7 @@ impl SessionContext<'_> {
             self.is_serializable() || self.gateway.catalog.has_foreign_key_links(&table.name);
         let reads_full_rows = returning.is_some() || tracks_old_rows || table.has_index_tables();
         let options = WriteOptions { returning, reads_full_rows, ..WriteOptions::default() };
+        binder.begin_plan();
         if let Some(filter) = &delete.filter {
             plan = with_filter(plan, binder.bind_predicate(filter, &scope)?);
         }

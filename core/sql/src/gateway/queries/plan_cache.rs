@@ -1,298 +1,259 @@
-//! A plan cache for point lookups, which are frequent and do little work besides planning.
+//! The cache of generic plans, which spares a repeated statement its binding and planning.
 //!
-//! Only single-table queries of the form `indexed_column = integer` are cached, under a key that
-//! leaves out the integer. Reusing a plan replaces the literal and recomputes the target shard. For
-//! example, the plan of `SELECT name FROM users WHERE id = 7` also serves `id = 8`, which may go to
-//! another shard.
+//! The key is the statement's template, which leaves out its constants (see `syntax::template`). When
+//! a template arrives for the second time, the gateway plans it twice: as usual, which gives a
+//! *custom plan*, and with parameters in place of the constants, which gives a *generic plan*. From
+//! then on, it fills each statement's constants into the generic plan, and prunes its shards again.
+//! For example, the plan of `UPDATE t SET n = n + 5 WHERE id = 7` also adds 2 to row 8, which may be
+//! on another shard.
 //!
-//! The sessions of a gateway share the cache, and a new catalog version empties it.
+//! A statement with a cached plan is not even parsed, since its tokens give the template. Until it is
+//! planned, the job looks only at the kind of statement, for which the generic syntax tree serves.
+//!
+//! **Invariant:** a generic plan is kept only if, filled with the constants at hand, it equals the
+//! custom plan. A statement that gains from its values, as through a partial index or a long IN
+//! list, is therefore planned anew each time.
+//!
+//! The sessions of a gateway share the cache. A new catalog empties it, and a plan is dropped when one
+//! of its tables is analyzed, or has doubled or halved in size.
 
 use super::read::QueryExecution;
-use crate::gateway::SessionContext;
+use crate::gateway::connections::options::SessionOptions;
 use crate::gateway::dml::plan::Continuation;
 use crate::gateway::state::JobState;
+use crate::gateway::{Gateway, Job, SessionContext};
+use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::Table;
-use shardlab_sql_query::distributed_planner::{DistributedPlan, SEQ_SCAN_MAX_ROWS, StageKind};
-use shardlab_sql_query::executor::{ColumnSlot, PhysicalExpr, PhysicalPlan};
-use shardlab_sql_query::plan::Expr;
-use shardlab_sql_query::storage::AccessPath;
-use shardlab_sql_syntax::ast::{
-    ChainLink, Expr as AstExpr, ExprKind, Ident, Query, QueryTerm, Select, SelectItem, TableRefKind,
-};
-use shardlab_sql_value::operator::{BinaryOp, Comparison};
-use shardlab_sql_value::{Type, Value};
+use shardlab_sql_query::distributed_planner::SEQ_SCAN_MAX_ROWS;
+use shardlab_sql_query::plan::Arguments;
+use shardlab_sql_query::statistics::Statistics;
+use shardlab_sql_syntax::Template;
+use shardlab_sql_syntax::statement::Statement;
+use shardlab_sql_value::SqlResult;
 
-/// The number of plans kept. It is small because the cache is searched linearly.
-const CAPACITY: usize = 16;
+/// The number of templates. TPC-C alone has about 200, because its lists vary in length.
+const CAPACITY: usize = 1_024;
+/// A template needs several plans if its statements reach different numbers of shards.
+const MAX_PLANS_PER_TEMPLATE: usize = 4;
+/// After a generic plan has been rejected, this many custom plans are made before the next attempt.
+const RETRY_INTERVAL: u32 = 64;
 
-/// The distributed plan of a point lookup, with the description of its result.
+/// The generic plans of one gateway. Checkpoints share the map until it changes.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct PlanCache {
+    entries: Rc<BTreeMap<Rc<str>, Entry>>,
+}
+
+#[derive(Clone, Debug, Default)]
+struct Entry {
+    /// The newest first.
+    plans: Vec<Rc<GenericPlan>>,
+    /// The number of misses that do not lead to a generic plan.
+    misses_to_skip: u32,
+}
+
+/// The first state of a statement, with parameters in its plan and its predicate locks.
+#[derive(Debug)]
+struct GenericPlan {
+    statement: Rc<Statement>,
+    read: QueryExecution,
+    next: Continuation,
+    options: SessionOptions,
+    is_serializable: bool,
+    /// The statistics of each scanned table, by its name.
+    estimates: Vec<(String, TableEstimate)>,
+}
+
+/// The statistics on which a plan rests.
+#[derive(Clone, Copy, Debug)]
+struct TableEstimate {
+    rows: u64,
+    is_analyzed: bool,
+}
+
+impl TableEstimate {
+    /// Whether a plan for `self` is still good enough for a table that has become `now`.
+    fn resembles(self, now: Self) -> bool {
+        let (fewer, more) = (self.rows.min(now.rows), self.rows.max(now.rows));
+        // The planner ignores the indexes of a tiny table.
+        let has_similar_size =
+            more <= SEQ_SCAN_MAX_ROWS || (fewer > SEQ_SCAN_MAX_ROWS && more < 2 * fewer);
+        has_similar_size && self.is_analyzed == now.is_analyzed
+    }
+}
+
+/// The template of a client's statement.
 #[derive(Clone, Debug)]
-pub(crate) struct CachedPlan {
-    cache_key: String,
-    /// Compared by pointer to detect schema changes.
-    table: Rc<Table>,
-    plan: DistributedPlan,
-    column_names: Vec<String>,
-    column_types: Vec<Type>,
+pub(crate) enum StatementForm {
+    /// The job has the statement itself.
+    Parsed(Rc<Template>),
+    /// The job has the template's generic statement, which cannot be given a custom plan.
+    Unparsed(Rc<Template>),
 }
 
-/// A query of the form `SELECT columns FROM table WHERE column = parameter`.
-pub(crate) struct PointLookup<'q> {
-    pub(crate) select: &'q Select,
-    pub(crate) table: &'q Ident,
-    pub(crate) column: &'q Ident,
-    parameter: i32,
-}
-
-impl<'q> PointLookup<'q> {
-    /// Returns `None` unless the query has exactly this form, with an integer that fits 32 bits.
-    pub(crate) fn from_query(query: &'q Query) -> Option<Self> {
-        let QueryTerm::Select(select) = &query.first else { return None };
-        let has_no_other_clauses = query.with.is_empty()
-            && query.set_operations.is_empty()
-            && query.order_by.is_empty()
-            && query.limit.is_none()
-            && query.offset.is_none()
-            && query.locks.is_empty()
-            && !select.distinct
-            && select.distinct_on.is_empty()
-            && select.group_by.is_empty()
-            && select.grouping_sets.is_empty()
-            && select.having.is_none()
-            && select.windows.is_empty();
-        let is_column = |item: &SelectItem| match item {
-            SelectItem::Star(..) => true,
-            SelectItem::Expr(expr, _) => matches!(expr.kind, ExprKind::Column { .. }),
-        };
-        let [from] = &select.from[..] else { return None };
-        let TableRefKind::Named(table) = &from.first.kind else { return None };
-        let Equality { column, parameter } = equality(select.filter.as_ref()?)?;
-        let is_lookup =
-            has_no_other_clauses && from.joins.is_empty() && select.items.iter().all(is_column);
-        is_lookup.then_some(Self { select, table, column, parameter })
-    }
-
-    /// Encodes everything but the parameter. Each name follows a NUL and a tag for its role: table
-    /// (`t`), table alias (`a`), renamed table column (`r`), filter column (`=`), qualifier of a
-    /// star (`*`) or of a column (`.`), selected column (`c`) and output name (`n`).
-    fn cache_key(&self) -> String {
-        let mut cache_key = String::new();
-        let mut append = |tag: char, name: Option<&Ident>| {
-            cache_key.push('\0');
-            cache_key.push(tag);
-            cache_key += name.map_or("", |name| &name.text);
-        };
-        let source = &self.select.from[0].first;
-        append('t', Some(self.table));
-        append('a', source.alias.as_ref());
-        source.column_aliases.iter().for_each(|alias| append('r', Some(alias)));
-        append('=', Some(self.column));
-        for item in &self.select.items {
-            match item {
-                SelectItem::Star(table, ..) => append('*', table.as_ref()),
-                SelectItem::Expr(expr, alias) => {
-                    if let ExprKind::Column { table, name } = &expr.kind {
-                        append('.', table.as_ref());
-                        append('c', Some(name));
-                    }
-                    append('n', alias.as_ref());
-                }
-            }
-        }
-        cache_key
-    }
-}
-
-/// A filter of the form `column = parameter`.
-struct Equality<'q> {
-    column: &'q Ident,
-    parameter: i32,
-}
-
-/// Matches a filter that compares a column with an integer literal or statement parameter.
-fn equality(filter: &AstExpr) -> Option<Equality<'_>> {
-    let ExprKind::Chain(first, rest) = &filter.kind else { return None };
-    let [ChainLink { op: BinaryOp::Compare(Comparison::Equal), operand: value }] = &rest[..] else {
-        return None;
-    };
-    let value = match &value.kind {
-        ExprKind::Literal(value) => value,
-        ExprKind::Parameter(parameter)
-            if matches!(parameter.data_type.get(), None | Some(Type::Integer | Type::BigInt)) =>
-        {
-            parameter.value.as_ref()?
-        }
-        _ => return None,
-    };
-    match (&first.kind, value) {
-        (ExprKind::Column { table: None, name: column }, Value::Integer(parameter)) => {
-            Some(Equality { column, parameter: i32::try_from(*parameter).ok()? })
-        }
-        _ => None,
-    }
-}
-
-fn are_columns(exprs: &[PhysicalExpr]) -> bool {
-    exprs.iter().all(|expr| matches!(expr, Expr::Column(_)))
-}
-
-/// Whether the gateway does no more than select columns from the output of the first stage.
-fn is_passthrough(root: &PhysicalPlan) -> bool {
-    match root {
-        PhysicalPlan::StageOutput(0) => true,
-        PhysicalPlan::Project(input, exprs) => {
-            matches!(**input, PhysicalPlan::StageOutput(0)) && are_columns(exprs)
-        }
-        _ => false,
-    }
-}
-
-/// The two places at which the plan of a point lookup holds its parameter.
-struct ParameterSlots<'p> {
-    /// The position of the column that is compared with the parameter.
-    column: usize,
-    in_filter: &'p mut Value,
-    /// The key to look up in the index.
-    in_index_scan: &'p mut Value,
-}
-
-/// Finds the parameter in a plan of the form `Filter(column = 7)` over `Scan(index, key 7)`. `None`
-/// if the plan has any other form, or would be wrong for another value.
-fn parameter_slots<'p>(plan: &'p mut PhysicalPlan, table: &Table) -> Option<ParameterSlots<'p>> {
-    let PhysicalPlan::Filter(input, exprs) = plan else { return None };
-    let PhysicalPlan::Scan(scanned, AccessPath::Index { index: index_position, ranges, .. }, _) =
-        &mut **input
-    else {
-        return None;
-    };
-    // A covering global index is a table of its own, which is not sharded like `table`.
-    if *scanned != table.name {
-        return None;
-    }
-    // A partial index may cover one parameter value but not another.
-    if table.indexes.get(*index_position)?.predicate.is_some() {
-        return None;
-    }
-    // The scan must be for a single key, without further bounds.
-    let [range] = &mut ranges[..] else { return None };
-    if !range.low.is_empty() || !range.high.is_empty() {
-        return None;
-    }
-    let [Expr::Literal(in_index_scan)] = &mut range.prefix[..] else { return None };
-    let [Expr::Compare(Comparison::Equal, operands)] = &mut exprs[..] else { return None };
-    let (Expr::Column(ColumnSlot::Local(column)), Expr::Literal(in_filter)) = &mut **operands
-    else {
-        return None;
-    };
-    // If the binder has converted the literal to another type, a new one would need that too.
-    if !matches!((&*in_filter, &*in_index_scan), (Value::Integer(_), Value::Integer(_))) {
-        return None;
-    }
-    Some(ParameterSlots { column: *column, in_filter, in_index_scan })
-}
-
-impl CachedPlan {
-    /// Substitutes the parameter, and routes the plan to the shard of the new value. Returns `None`
-    /// unless the plan has one stage, which consists of an index scan for one key, a filter on that
-    /// key and at most a selection of columns.
-    fn rebind(&mut self, parameter: i32, shard_count: usize) -> Option<()> {
-        let [stage] = &mut self.plan.stages[..] else { return None };
-        let StageKind::Remote { physical_plan: fragment, shards: target_shards, exchanges, .. } =
-            &mut stage.kind
-        else {
-            return None;
-        };
-        if !is_passthrough(&self.plan.root) || !exchanges.is_empty() {
+impl Gateway {
+    /// The job for `text`, if a plan is cached for its template. The caller must parse any other.
+    #[must_use]
+    pub fn job_from_cache(&self, session: u32, text: &str) -> Option<Job> {
+        // Telling a scatter from a routed statement takes its values.
+        if self.sessions.get(&session).is_some_and(|session| session.options.rejects_scatter) {
             return None;
         }
-        let mut fragment = Rc::make_mut(fragment);
-        if let PhysicalPlan::Project(input, exprs) = fragment {
-            if !are_columns(exprs) {
-                return None;
-            }
-            fragment = input;
+        let template = Template::of(text, self.settings.dialect)?;
+        let plan = self.plan_cache.entries.get(&*template.key)?.plans.first()?;
+        let form = StatementForm::Unparsed(template.into());
+        Some(Job::for_statement(session, Rc::clone(&plan.statement), Some(form)))
+    }
+
+    fn table_estimate(&self, table: &str) -> TableEstimate {
+        TableEstimate {
+            rows: self.row_counts(table).map_or(0, |counts| counts.iter().sum()),
+            is_analyzed: self.estimates.sketches.get(table).is_some_and(Statistics::is_analyzed),
         }
-        let slots = parameter_slots(fragment, &self.table)?;
-        let value = Value::Integer(parameter.into());
-        slots.in_filter.clone_from(&value);
-        slots.in_index_scan.clone_from(&value);
-        // Unless the column is in the shard key, the plan's shards do not depend on the value.
-        let sharding = &self.table.sharding;
-        if !sharding.rule.is_reference() && sharding.columns.contains(&slots.column) {
-            // Part of a composite shard key does not determine the shard.
-            if sharding.columns.len() > 1 {
-                return None;
-            }
-            *target_shards = vec![sharding.rule.shard(core::slice::from_ref(&value), shard_count)];
+    }
+}
+
+impl PlanCache {
+    /// Records that no plan suited a statement, and returns whether to make a generic one now.
+    fn record_miss(&mut self, key: &str) -> bool {
+        let entries = Rc::make_mut(&mut self.entries);
+        if let Some(entry) = entries.get_mut(key) {
+            let is_due = entry.misses_to_skip == 0;
+            entry.misses_to_skip = entry.misses_to_skip.saturating_sub(1);
+            return is_due;
         }
-        Some(())
+        if entries.len() >= CAPACITY {
+            // The templates that have been seen only once go first.
+            entries.retain(|_, entry| !entry.plans.is_empty());
+            if entries.len() > CAPACITY / 2 {
+                entries.clear();
+            }
+        }
+        entries.insert(key.into(), Entry::default());
+        false
+    }
+
+    /// Records the result of an attempt to make a generic plan.
+    fn store(&mut self, key: &str, plan: Option<GenericPlan>) {
+        let Some(entry) = Rc::make_mut(&mut self.entries).get_mut(key) else { return };
+        // A template that keeps displacing its own plans would be planned twice each time.
+        if plan.is_none() || entry.plans.len() == MAX_PLANS_PER_TEMPLATE {
+            entry.misses_to_skip = RETRY_INTERVAL;
+        }
+        entry.plans.splice(..0, plan.map(Rc::new));
+        entry.plans.truncate(MAX_PLANS_PER_TEMPLATE);
     }
 }
 
 impl SessionContext<'_> {
-    /// The cache is bypassed if planning must also produce an EXPLAIN tree or the predicate locks
-    /// of SERIALIZABLE, under ON SHARD, and if the enclosing statement has CTEs, which could shadow
-    /// the table.
-    fn bypasses_plan_cache(&self) -> bool {
-        self.gateway.settings.keep_explain_trees
-            || self.is_serializable()
-            || self.target_shard.is_some()
-            || !self.gateway.catalog.statement_ctes.is_empty()
-    }
-
-    /// Starts `query` from a cached plan, if there is one.
-    pub(crate) fn start_from_cached_plan(&mut self, query: &Query) -> Option<JobState> {
-        if self.bypasses_plan_cache() {
-            return None;
-        }
-        let lookup = PointLookup::from_query(query)?;
-        let table = self.gateway.catalog.tables.get(&lookup.table.text)?;
-        let cache_key = lookup.cache_key();
-        let settings = self.settings();
-        let cached =
-            self.gateway.plan_cache.iter_mut().find(|cached| cached.cache_key == cache_key)?;
-        let is_schema_unchanged = Rc::ptr_eq(table, &cached.table);
-        // The planner prefers a sequential scan once the table is small.
-        let rows: u64 = self.gateway.estimates.row_counts.get(&lookup.table.text)?.iter().sum();
-        if !is_schema_unchanged || rows <= SEQ_SCAN_MAX_ROWS {
-            return None;
-        }
-        cached.rebind(lookup.parameter, settings.shards)?;
-        let mut read = QueryExecution::new(cached.plan.clone(), settings);
-        read.column_types.clone_from(&cached.column_types);
-        Some(JobState::Read(read.into(), Continuation::Return(cached.column_names.clone())))
-    }
-
-    /// Caches the plan of a point lookup, evicting the oldest entry if necessary.
-    pub(crate) fn cache_plan(
+    /// Plans a client's statement, or takes its plan from the cache.
+    pub(crate) fn plan_with_cache(
         &mut self,
-        query: &Query,
-        read: &QueryExecution,
-        column_names: &[String],
-    ) {
-        if self.bypasses_plan_cache() {
-            return;
-        }
-        let Some(lookup) = PointLookup::from_query(query) else { return };
-        let Some(table) = self.gateway.catalog.tables.get(&lookup.table.text) else { return };
-        let mut cached = CachedPlan {
-            cache_key: lookup.cache_key(),
-            table: Rc::clone(table),
-            plan: read.distributed_plan().clone(),
-            column_names: column_names.to_vec(),
-            column_types: read.column_types.clone(),
+        statement: &Rc<Statement>,
+        form: &StatementForm,
+    ) -> SqlResult<JobState> {
+        let plan_custom = |cx: &mut Self| match form {
+            StatementForm::Parsed(_) => cx.plan_next_part(statement),
+            StatementForm::Unparsed(template) => cx.plan_next_part(&template.parse()?.into()),
         };
-        // Sessions share the cache, but not their temporary tables.
-        if !table.is_temporary
-            && cached.rebind(lookup.parameter, self.gateway.settings.shards).is_some()
-        {
-            self.gateway.plan_cache.retain(|other| other.cache_key != cached.cache_key);
-            self.gateway.plan_cache.truncate(CAPACITY - 1);
-            self.gateway.plan_cache.insert(0, cached);
+        if !self.can_share_plans() {
+            return plan_custom(self);
         }
+        let (StatementForm::Parsed(template) | StatementForm::Unparsed(template)) = form;
+        let arguments = Arguments::new(template, &self.settings());
+        if let Some(state) = self.start_from_cache(&template.key, &arguments) {
+            return Ok(state);
+        }
+        self.drop_outdated_plans(&template.key);
+        let custom = plan_custom(self)?;
+        if self.gateway.plan_cache.record_miss(&template.key) {
+            let generic = self.plan_generic(template, arguments, &custom);
+            self.gateway.plan_cache.store(&template.key, generic);
+        }
+        Ok(custom)
+    }
+
+    /// Whether the session sees the same tables and indexes as any other, and needs no EXPLAIN tree.
+    fn can_share_plans(&self) -> bool {
+        let (gateway, session) = (&*self.gateway, &*self.session);
+        gateway.settings.caches_plans
+            && !gateway.settings.keep_explain_trees
+            && session.temporaries.is_empty()
+            && !session.txn.has_foreign_key_actions
+            && gateway.catalog.version == gateway.committed_catalog.version
+            // An older snapshot cannot use an index that has been built since.
+            && gateway.catalog.version <= session.txn.snapshot
+    }
+
+    fn is_current(&self, plan: &GenericPlan) -> bool {
+        let mut estimates = plan.estimates.iter();
+        estimates.all(|(table, planned)| planned.resembles(self.gateway.table_estimate(table)))
+    }
+
+    fn start_from_cache(&mut self, key: &str, arguments: &Arguments) -> Option<JobState> {
+        let plans = self.gateway.plan_cache.entries.get(key)?.plans.iter();
+        let mut usable = plans.filter(|plan| {
+            plan.options == self.session.options
+                && plan.is_serializable == self.is_serializable()
+                && self.is_current(plan)
+        });
+        let (read, next) = usable.find_map(|plan| {
+            let read = plan.read.specialize(arguments, &self.gateway.catalog, self.settings())?;
+            Some((read, plan.next.clone()))
+        })?;
+        self.session.trace.async_indexes.extend_from_slice(&read.distributed_plan().async_indexes);
+        Some(JobState::Read(read.into(), next))
+    }
+
+    fn drop_outdated_plans(&mut self, key: &str) {
+        let Some(entry) = self.gateway.plan_cache.entries.get(key) else { return };
+        let current = entry.plans.iter().filter(|plan| self.is_current(plan)).cloned().collect();
+        if let Some(entry) = Rc::make_mut(&mut self.gateway.plan_cache.entries).get_mut(key) {
+            entry.plans = current;
+        }
+    }
+
+    /// Plans the template with parameters. Returns `None` unless that can replace `custom`.
+    fn plan_generic(
+        &mut self,
+        template: &Template,
+        arguments: Arguments,
+        custom: &JobState,
+    ) -> Option<GenericPlan> {
+        let JobState::Read(custom, next) = custom else { return None };
+        if self.session.txn.compound.is_some() || next.calls_sequences() {
+            return None;
+        }
+        let statement = template.parse_generic().ok()?;
+        // This second planning must leave no trace in the session.
+        let (trace, used_memory) = (self.session.trace.clone(), self.session.memory.used());
+        self.gateway.catalog.arguments = Some(Rc::new(arguments));
+        let planned = self.plan_statement(&statement);
+        let arguments = self.gateway.catalog.arguments.take()?;
+        self.session.trace = trace;
+        self.session.memory.restore(used_memory);
+
+        let JobState::Read(read, _) = planned.ok()? else { return None };
+        let specialized = read.specialize(&arguments, &self.gateway.catalog, self.settings())?;
+        let tables = &read.distributed_plan().scanned_tables;
+        let estimate = |name: &String| (name.clone(), self.gateway.table_estimate(name));
+        let estimates = Vec::from_iter(tables.iter().map(|table| estimate(&table.name)));
+        // Other values could select a partial index, or be so frequent that the best join changes.
+        let has_partial_index =
+            tables.iter().flat_map(|table| &table.indexes).any(|index| index.predicate.is_some());
+        let joins_by_distribution =
+            estimates.len() > 1 && estimates.iter().any(|(_, estimate)| estimate.is_analyzed);
+        let is_specific =
+            arguments.is_plan_specific.get() || has_partial_index || joins_by_distribution;
+        (!is_specific && specialized.computes_same_rows_as(custom)).then(|| GenericPlan {
+            statement: statement.into(),
+            read: *read,
+            next: next.clone(),
+            options: self.session.options,
+            is_serializable: self.is_serializable(),
+            estimates,
+        })
     }
 }

@@ -29,10 +29,12 @@ use alloc::vec::Vec;
 use core::cell::Cell;
 use core::ops::Range;
 use shardlab_sql_query::Settings;
+use shardlab_sql_query::catalog::Catalog;
 use shardlab_sql_query::distributed_planner::{
     DistributedPlan, Exchange, ExplainNode, Repartition, StageKind,
 };
 use shardlab_sql_query::executor::{Executor, PhysicalPlan, RowBlock, StageOutput};
+use shardlab_sql_query::plan::Arguments;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::{MemoryBudget, values_bytes};
 use shardlab_sql_value::{Row, SqlError, SqlResult, Type};
@@ -125,6 +127,30 @@ impl QueryExecution {
             rows_processed: Cell::new(0),
             predicate_locks: Vec::new(),
         }
+    }
+
+    /// The execution of this generic plan with `arguments`, or `None` if it does not suit them.
+    pub(super) fn specialize(
+        &self,
+        arguments: &Arguments,
+        catalog: &Catalog,
+        settings: Settings,
+    ) -> Option<Self> {
+        let mut read = Self::new(self.distributed_plan.specialize(arguments, catalog)?, settings);
+        read.column_types.clone_from(&self.column_types);
+        read.predicate_locks.clone_from(&self.predicate_locks);
+        for condition in read.predicate_locks.iter_mut().flat_map(PredicateLock::conditions_mut) {
+            arguments.fill_expr(condition, catalog).ok()?;
+        }
+        Some(read)
+    }
+
+    /// Whether both have the same plan, and yield columns of the same types.
+    pub(super) fn computes_same_rows_as(&self, other: &Self) -> bool {
+        let (ours, theirs) = (&self.distributed_plan, &other.distributed_plan);
+        ours.stages == theirs.stages
+            && ours.root == theirs.root
+            && self.column_types == other.column_types
     }
 
     pub(crate) fn distributed_plan(&self) -> &DistributedPlan {

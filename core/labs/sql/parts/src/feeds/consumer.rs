@@ -139,7 +139,9 @@ fn parse_writes(reader: &mut Reader<'_, '_>) -> ParseResult<Vec<String>> {
     let text = parse_quoted_sql(reader)?;
     let mut writes = Vec::new();
     // `parse_quoted_sql` has rejected any syntax error, so this second parse succeeds.
-    for ParsedStatement { statement, span } in parse(&text, Dialect::Postgres).unwrap_or_default() {
+    for ParsedStatement { statement, span, .. } in
+        parse(&text, Dialect::Postgres).unwrap_or_default()
+    {
         let is_write =
             matches!(statement, Statement::Insert(_) | Statement::Update(_) | Statement::Delete(_));
         if !is_write {

@@ -80,7 +80,7 @@ impl ClientState {
             parameter_types: vec![None; execute.arguments.len()],
             ..PreparedStatement::default()
         };
-        let template = untyped.bind(&vec![Value::Null; execute.arguments.len()]).ok()?;
+        let template = untyped.bind(&vec![Value::Null; execute.arguments.len()]).ok()?.statement;
         Some(Rc::new(Prepared { prepare, template, catalog_version }))
     }
 }

@@ -58,7 +58,7 @@ impl Clients {
     pub(super) fn run(&mut self, command: &SqlCommand, ctx: &mut ProcessContext<'_>) {
         let script = self.scripts.entry(Rc::clone(&command.client)).or_default();
         let statements = parse(&command.text, Dialect::Postgres).unwrap_or_default();
-        for (position, ParsedStatement { statement, span }) in statements.iter().enumerate() {
+        for (position, ParsedStatement { statement, span, .. }) in statements.iter().enumerate() {
             let text = command.text.get(span.start as usize..span.end as usize);
             let place = match position {
                 0 => PlaceInRun::First { submitted_at: ctx.now },

@@ -17,7 +17,6 @@ use super::Gateway;
 use super::planted_bugs::corrupt_statement;
 use super::task::Origin;
 use crate::Message;
-use crate::system::config::ClusterConfig;
 use crate::system::event::{StatementOutcome, StatementResult};
 use crate::system::machine::ProcessContext;
 use crate::system::message::CONNECTIONS_PER_NODE;
@@ -82,20 +81,34 @@ impl Ping {
     }
 }
 
-/// Parses the request's statement into a job for the engine.
-pub(super) fn new_job(request: &StatementRequest, config: &ClusterConfig) -> SqlResult<Job> {
-    if let Some(error) = &request.refusal.0 {
-        return Err(error.clone());
-    }
-    let statements: Result<[_; 1], _> = parse(&request.text, Dialect::Postgres)?.try_into();
-    let [ParsedStatement { statement, .. }] = statements
-        .map_err(|_| SqlError::new(SqlState::SyntaxError, "expected exactly one statement"))?;
-    let mut job = Job::new(request.connection, Rc::new(corrupt_statement(statement, config)));
-    job.fails_when_held = request.is_probe.0;
-    Ok(job)
-}
-
 impl Gateway {
+    /// Turns the request's statement into a job for the engine.
+    pub(super) fn new_job(&self, request: &StatementRequest) -> SqlResult<Job> {
+        if let Some(error) = &request.refusal.0 {
+            return Err(error.clone());
+        }
+        let mut job = match self.engine.job_from_cache(request.connection, &request.text) {
+            Some(job) => job,
+            None => {
+                let statements: Result<[_; 1], _> =
+                    parse(&request.text, Dialect::Postgres)?.try_into();
+                let [parsed] = statements.map_err(|_| {
+                    SqlError::new(SqlState::SyntaxError, "expected exactly one statement")
+                })?;
+                let statement = corrupt_statement(parsed.statement, &self.config);
+                Job::new(request.connection, ParsedStatement { statement, ..parsed })
+            }
+        };
+        job.fails_when_held = request.is_probe.0;
+        Ok(job)
+    }
+
+    /// The number of times that this gateway has run the planner since it started.
+    #[must_use]
+    pub fn plan_count(&self) -> u64 {
+        self.engine.plan_count()
+    }
+
     /// The statements that the connections of `client` are running.
     pub(crate) fn running_statements(&self, client: &str) -> impl Iterator<Item = &str> {
         let running =
@@ -155,7 +168,7 @@ impl Gateway {
         }
         connections.open.insert(id, Connection { request: Rc::clone(&request), outcome: None });
         self.update_stale_snapshot(ctx.now);
-        match new_job(&request, &self.config) {
+        match self.new_job(&request) {
             Ok(job) => self.start_task(job, Origin::Client(request), ctx),
             Err(error) => {
                 self.engine.fail_session(id);

@@ -23,7 +23,6 @@
 //! Any gateway, worker or not, also resolves the abandoned transactions that a shard reports to it.
 
 use super::Gateway;
-use super::connections::new_job;
 use super::task::Origin;
 use crate::SqlEvent;
 use crate::system::event::{SYSTEM_CLIENT, StatementOutcome, StatementResult};
@@ -243,7 +242,7 @@ impl Gateway {
             is_background: true,
             is_probe: Unhashed(false),
         };
-        if let Ok(job) = new_job(&request, &self.config) {
+        if let Ok(job) = self.new_job(&request) {
             self.engine.open_session(connection, Rc::clone(&request.client));
             self.start_task(job, Origin::Duty(Rc::new(request)), ctx);
         }
