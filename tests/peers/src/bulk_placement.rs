@@ -55,7 +55,8 @@ fn time_round(text: &str) -> RoundTimes {
     for (cluster, ms) in session.clusters_of::<placement::Process>().into_iter().zip(&mut times_ms)
     {
         // Building the strategy's row of the comparison table simulates the join and the leave.
-        let row = time_ms(|| placement::view::views::comparison_row(session.cluster_nodes(cluster)));
+        let row =
+            time_ms(|| placement::view::views::comparison_row(session.cluster_nodes(cluster)));
         assert!(row.result.is_some(), "every strategy should have placed its keys");
         *ms += row.elapsed_ms;
     }

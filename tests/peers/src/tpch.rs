@@ -18,11 +18,15 @@ const ROUNDS: usize = 3;
 /// Tables are loaded in batches, so that no table's text has to be in memory at once.
 const ROWS_PER_COPY: usize = 100_000;
 
-/// The median times of one query, in milliseconds.
+/// The times of one query, in milliseconds.
 struct QueryTimes {
     name: String,
+    /// The medians of the warm executions.
     ours: f64,
     duckdb: f64,
+    /// The first execution also builds the column vectors that no earlier query has needed.
+    our_first: f64,
+    duckdb_first: f64,
 }
 
 impl QueryTimes {
@@ -53,13 +57,18 @@ pub(crate) fn run() {
     let our_mean = geometric_mean(times.iter().map(|query| query.ours));
     let duckdb_mean = geometric_mean(times.iter().map(|query| query.duckdb));
     measurement("geometric mean", our_mean, duckdb_mean).ratio_at_most(1.0).report();
+    let our_mean = geometric_mean(times.iter().map(|query| query.our_first));
+    let duckdb_mean = geometric_mean(times.iter().map(|query| query.duckdb_first));
+    measurement("geometric mean of first executions", our_mean, duckdb_mean)
+        .ratio_at_most(1.0)
+        .report();
 
     let worst = times.iter().max_by(|one, other| one.ratio().total_cmp(&other.ratio()));
     let worst = worst.expect("there are queries");
     let name = format!("worst ratio ({})", worst.name);
     measurement(&name, worst.ours, worst.duckdb).ratio_at_most(2.0).report();
 
-    for QueryTimes { name, ours, duckdb } in times {
+    for QueryTimes { name, ours, duckdb, .. } in times {
         Measurement::new(name, ours, "ms").against(&peer, duckdb).report();
     }
 }
@@ -113,6 +122,6 @@ impl Engines {
             duckdb_ms.push(expected.elapsed_ms);
         }
         let (ours, duckdb) = (median_after_warmup(&our_ms), median_after_warmup(&duckdb_ms));
-        QueryTimes { name, ours, duckdb }
+        QueryTimes { name, ours, duckdb, our_first: our_ms[0], duckdb_first: duckdb_ms[0] }
     }
 }

@@ -30,6 +30,8 @@ const DOCUMENT_PATH: &str = "docs/benchmarks.md";
 const RESULTS_PATH: &str = "docs/benchmarks/results.json";
 const CHART_PATH: &str = "docs/benchmarks/ratios.svg";
 
+/// The counts need an allocator of their own, which would slow down the other benchmarks.
+const COUNTS_ARGS: &str = "run --quiet --profile fast --package shardlab --example counts";
 const PEERS_ARGS: &str = "--release --manifest-path tests/peers/Cargo.toml";
 
 /// Arguments of `cargo xtask bench`.
@@ -48,6 +50,8 @@ pub(crate) struct Options {
 /// A benchmark, which has one table in the document. The order is that of the document.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Benchmark {
+    /// Plans, events, allocations and instructions per simulated TPC-C transaction.
+    Counts,
     /// Lookups and queries on a million rows, against SQLite and DuckDB.
     Sql,
     /// Single-row INSERT and UPDATE, against SQLite.
@@ -102,7 +106,7 @@ impl Benchmark {
 
     /// `wasm` needs the native benchmarks for its baselines.
     fn needs_peers(self) -> bool {
-        !self.runs_in_browser() || self == Self::Wasm
+        (!self.runs_in_browser() && self != Self::Counts) || self == Self::Wasm
     }
 }
 
@@ -166,6 +170,7 @@ pub(crate) fn run(options: &Options) -> Result<()> {
 fn measure(name: &str, page: Option<&Page>, environment: Environment) -> Result<Run> {
     let reports = match page {
         Some(page) => collect_reports(harness("bench")?.arg(name).arg("--dist").arg(&page.dist)),
+        None if name == value_name(&Benchmark::Counts) => collect_reports(&mut cargo(COUNTS_ARGS)),
         None => collect_reports(cargo(&format!("run --quiet {PEERS_ARGS} --")).arg(name)),
     }?;
     let browser = page.map(|page| page.browser_version.clone());
