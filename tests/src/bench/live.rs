@@ -24,7 +24,7 @@ const MEASURE: &str = "
     const simulatedMs = () => find('clock').dataset.at / 1000;
     const sleep = (ms) => new Promise(resolve => setTimeout(resolve, ms));
     const press = (key) => document.body.dispatchEvent(new KeyboardEvent('keydown', { key, bubbles: true }));
-    const isNodeDown = () => document.querySelector(`.lab .picture-node.down`) !== null;
+    const isNodeDown = () => document.querySelector(`.lab :is(.picture-node.down, .board-crashed)`) !== null;
     const latency = async (act, isVisible) => {
         const began = performance.now();
         act();

@@ -92,8 +92,8 @@ pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.page_started = true;
     ctx.window.run("frames[0].document.querySelector('#tab-script').click()", &[])?;
     let script = "const page = frames[0].document;
-        const roles = ['share', 'play', 'replica'].map(role => `[data-role=${role}]`);
-        const covered = [...roles, '.stage-views .menu > button', '#tab-inspect', '.editor-field'].filter(selector => {
+        const roles = ['share', 'play'].map(role => `[data-role=${role}]`);
+        const covered = [...roles, '.board-rows .board-node', '.stage-views .menu > button', '#tab-inspect', '.editor-field'].filter(selector => {
             const control = page.querySelector(selector);
             control.scrollIntoView({ block: 'center', inline: 'center', behavior: 'instant' });
             const box = control.getBoundingClientRect();

@@ -98,11 +98,11 @@ pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String>
         lab.ctx.window.key(key)?;
     }
     let script = "const cell = document.activeElement;
-        return `${cell.closest('[data-card]').dataset.card}: ${cell.title}`";
+        return `${cell.closest('[data-card]').dataset.card}, ${cell.matches(':first-child') ? 'first' : 'later'} cell: ${cell.title}`";
     let focused = lab.ctx.window.run(script, &[])?;
     let focused = focused.as_str().unwrap_or_default();
     ensure(
-        focused.starts_with("n2: Entry 1:") && focused.contains("term"),
+        focused.starts_with("n2, first cell: Entry ") && focused.contains("term"),
         format!("the arrows lead to {focused}"),
     )?;
     lab.ctx.window.key("Enter")?;
