@@ -91,7 +91,10 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
 /// Scenarios of different labs (kinds of simulated system), each with a selector that matches only
 /// the stage of that scenario. `ids` declares ID generators; the last scenario has no cluster.
 const LAB_SCENARIOS: [(&str, &str); 5] = [
-    ("end 2s\nring 3 nodes, 8 vnodes\n", ".lab:not(.no-machines) .key-overview [data-role='machine']"),
+    (
+        "end 2s\nring 3 nodes, 8 vnodes\n",
+        ".lab:not(.no-machines) .key-overview [data-role='machine']",
+    ),
     ("end 2s\nraft 3 nodes\nc1: put x 1\n", ".lab .board-rows .board-node"),
     // The page has a different layout for `place`, which assigns keys without simulating machines.
     (

@@ -63,7 +63,8 @@ pub(super) fn link_shows_its_preview_while_loading(
         if *file != "_bg.wasm" {
             ctx.window.find(DOWNLOAD)?;
         }
-        let is_shown = "document.querySelector('.shell-preview .board')?.getBoundingClientRect().width > 100";
+        let is_shown =
+            "document.querySelector('.shell-preview .board')?.getBoundingClientRect().width > 100";
         ctx.window.wait_until(is_shown).map_err(|error| format!("{file}: {error}"))?;
         ctx.window.find(RAFT_PICTURE)?;
         ensure(ctx.window.find_all(".shell-preview")?.is_empty(), "the preview has stayed")?;

@@ -333,7 +333,7 @@ impl Job {
         let retry = start.retry(cx, error)?;
         let Self { traffic, rows_processed, fails_when_held, .. } = *self;
         let fresh = Self::in_state(self.owner.clone(), JobState::Exit);
-        *self = Self { traffic, rows_processed, fails_when_held, ..fresh };
+        *self = Self { traffic, rows_processed, fails_when_held, form: self.form.take(), ..fresh };
         Ok(retry)
     }
 

@@ -133,6 +133,10 @@ impl Binder<'_> {
                 let has_sign =
                     |data_type: Type| data_type.is_number() || data_type == Type::Interval;
                 self.check_operand("operator -", &bound, has_sign, span)?;
+                // The type of a negated constant depends on its value, as explained below.
+                if matches!(*bound, Expr::Parameter(_)) {
+                    self.forbid_generic_plan();
+                }
                 let negated = Expr::Negate(bound);
                 // A negated literal is folded to a constant whose type follows from its value, so
                 // it cannot be out of range and gets no check.

@@ -7,6 +7,7 @@
 //! coerces the right side to the type of `id`, and so reveals the type of `$1`.
 
 use super::{Binder, Scope};
+use crate::plan::unknown_value;
 use crate::plan::{Expr, LogicalOp, LogicalPlan, PlanExpr};
 use alloc::format;
 use alloc::rc::Rc;
@@ -56,17 +57,19 @@ impl Binder<'_> {
     ) -> SqlResult<PlanExpr> {
         // SQLite has no static types, so there a parameter is only a value.
         let data_type = if self.dialect.is_sqlite() { None } else { parameter.data_type.get() };
-        let mut literal =
-            match (&parameter.value, parameter.slot.zip(self.catalog.arguments.as_ref())) {
-                (Some(value), _) => Expr::Literal(value.clone()),
-                (None, Some((slot, arguments))) => arguments.parameter(slot),
-                (None, None) => {
-                    let text: Rc<str> = self.placeholders.len().to_string().into();
-                    let placeholder = Expr::Literal(Value::Text(Rc::clone(&text)));
-                    self.placeholders.push(Placeholder { text, parameter: Rc::clone(parameter) });
-                    return Ok(data_type.map_or(placeholder, typed_null));
-                }
-            };
+        let mut literal = match (&parameter.value, parameter.slot) {
+            (Some(value), _) => Expr::Literal(value.clone()),
+            // Without arguments, a template must not pass for a statement that is being described.
+            (None, Some(slot)) => {
+                self.catalog.arguments.as_ref().ok_or_else(unknown_value)?.parameter(slot)
+            }
+            (None, None) => {
+                let text: Rc<str> = self.placeholders.len().to_string().into();
+                let placeholder = Expr::Literal(Value::Text(Rc::clone(&text)));
+                self.placeholders.push(Placeholder { text, parameter: Rc::clone(parameter) });
+                return Ok(data_type.map_or(placeholder, typed_null));
+            }
+        };
         let Some(data_type) = data_type else { return Ok(literal) };
         self.coerce_literal(&mut literal, data_type, span)?;
         let has_type = self.infer_type(&literal) == Some(data_type);

@@ -33,10 +33,16 @@ pub struct Parameter {
 /// The values for the parameters of one execution.
 #[derive(Debug)]
 pub struct Arguments {
-    values: Vec<Value>,
+    values: Vec<Argument>,
     dialect: Dialect,
     /// The binder sets this if the plan depends on something else that varies, such as the session.
     pub is_plan_specific: Cell<bool>,
+}
+
+#[derive(Debug)]
+struct Argument {
+    value: Value,
+    is_used: Cell<bool>,
 }
 
 /// The error of an attempt to use a parameter that has not been replaced by its value.
@@ -48,12 +54,13 @@ impl Arguments {
     /// The arguments of a statement's template, and the clock of `settings`.
     #[must_use]
     pub fn new(template: &Template, settings: &Settings) -> Self {
-        let values = template.arguments().cloned().chain(readings(settings)).collect();
+        let values = template.arguments().cloned().chain(readings(settings));
+        let values = values.map(|value| Argument { value, is_used: Cell::new(false) }).collect();
         Self { values, dialect: settings.dialect, is_plan_specific: Cell::new(false) }
     }
 
     pub(crate) fn parameter<C, Q>(&self, slot: usize) -> Expr<C, Q> {
-        let example = self.values[slot].clone();
+        let example = self.values[slot].value.clone();
         Expr::Parameter(Parameter { slot, casts: Vec::new(), example }.into())
     }
 
@@ -62,9 +69,21 @@ impl Arguments {
         [2, 1].map(|from_end| self.parameter(self.values.len() - from_end))
     }
 
+    /// Whether every argument of the template has been filled in. One that the optimizer has removed
+    /// would go unchecked, although an invalid date, for example, must fail the statement.
+    #[must_use]
+    pub fn are_all_used(&self) -> bool {
+        let [of_template @ .., _txn_start, _statement_start] = &self.values[..] else {
+            return true;
+        };
+        of_template.iter().all(|argument| argument.is_used.get())
+    }
+
     /// Fails if the argument cannot be converted, or if it would have had another type as a literal.
     pub(crate) fn value(&self, parameter: &Parameter, catalog: &Catalog) -> SqlResult<Value> {
-        let mut value = self.values.get(parameter.slot).ok_or_else(unknown_value)?.clone();
+        let argument = self.values.get(parameter.slot).ok_or_else(unknown_value)?;
+        argument.is_used.set(true);
+        let mut value = argument.value.clone();
         for target in &parameter.casts {
             let meter = ResourceMeter::for_new_row(&MemoryBudget::default());
             value = catalog.declared_type(*target).cast(&value, self.dialect, &meter)?;

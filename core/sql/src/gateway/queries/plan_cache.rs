@@ -245,8 +245,10 @@ impl SessionContext<'_> {
             tables.iter().flat_map(|table| &table.indexes).any(|index| index.predicate.is_some());
         let joins_by_distribution =
             estimates.len() > 1 && estimates.iter().any(|(_, estimate)| estimate.is_analyzed);
-        let is_specific =
-            arguments.is_plan_specific.get() || has_partial_index || joins_by_distribution;
+        let is_specific = arguments.is_plan_specific.get()
+            || !arguments.are_all_used()
+            || has_partial_index
+            || joins_by_distribution;
         (!is_specific && specialized.computes_same_rows_as(custom)).then(|| GenericPlan {
             statement: statement.into(),
             read: *read,

@@ -212,3 +212,25 @@ fn repeated_statements_are_not_planned_again_until_their_table_has_doubled() {
     cluster.run("insert into t select i, 0 from generate_series(201, 400) i").unwrap();
     assert_eq!(plans_for(&mut cluster, "select n from t where id = #"), 2);
 }
+
+#[test]
+fn a_cached_plan_fails_exactly_where_a_custom_one_does() {
+    let mut cluster = Cluster::new(Settings::default());
+    cluster.run("create table t (id int primary key, n bigint, d date)").unwrap();
+    cluster.run("insert into t values (1, 1, null)").unwrap();
+    for (statement, usual, last, succeeds) in [
+        ("select id from t where n = -(#)", "-1", "-2147483648", true),
+        (
+            "select count(*) from t having # - count(*)::int < 0",
+            "-3000000000",
+            "-2147483648",
+            false,
+        ),
+        ("select id from t where true or d = #", "'2020-01-01'", "'junk'", false),
+    ] {
+        for _ in 0..3 {
+            cluster.run(&statement.replace('#', usual)).unwrap();
+        }
+        assert_eq!(cluster.run(&statement.replace('#', last)).is_ok(), succeeds, "{statement}");
+    }
+}
