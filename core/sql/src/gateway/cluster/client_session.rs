@@ -169,7 +169,7 @@ impl Cluster {
             // Only its owner can drop a temporary relation, so the cleanup session adopts them for
             // one statement. It gives them up before closing, or they would be orphaned again.
             self.session(CLEANUP_SESSION).temporaries.clone_from(&orphaned);
-            self.start(CLEANUP_SESSION, &Statement::Drop(DropStatement { kind, names, options }));
+            self.start(CLEANUP_SESSION, Statement::Drop(DropStatement { kind, names, options }));
             self.session(CLEANUP_SESSION).temporaries.clear();
             self.close_session(CLEANUP_SESSION);
         }
