@@ -56,7 +56,7 @@ pub(super) fn tools_add_and_remove_nodes(ctx: &mut TestContext<'_>) -> Result<()
     lab.wait_for("n2 to have no keys", |lab| {
         let script =
             "return [...document.querySelectorAll(`[data-role=machine][data-node$='.n2']`)]
-            .every(machine => machine.getAttribute('aria-label').includes(', 0 keys'))";
+            .every(machine => machine.querySelector('title').textContent.includes(', 0 keys'))";
         Ok(lab.ctx.window.run(script, &[])? == true)
     })
 }

@@ -113,7 +113,9 @@ fn summary(placement: &AnalysisView, is_lone: bool) -> Summary {
         (Note::new(Tone::Neutral, unit::count(placement.keys.into())), vec!["keys".to_owned()])
     } else {
         let moved = if is_lone { placement.moved.into() } else { placement.total_moved };
-        let mut lines = vec!["moved".to_owned()];
+        // A comparison adds up all changes, while its bars show only the last one.
+        let label = if moved == u64::from(placement.moved) { "moved" } else { "moved in total" };
+        let mut lines = vec![label.to_owned()];
         if placement.expected_total_moved_ppm > 0 && moved == placement.total_moved {
             lines.push(format!(
                 "in theory: {}",

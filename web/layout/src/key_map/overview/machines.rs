@@ -279,7 +279,7 @@ impl<'a> Bars<'a> {
         let sent: u64 = outgoing.map(|transfer| transfer.moved_copies).sum();
         let (class, detail) = match (sent, self.overview.received_copies(machine.index)) {
             // The count had no room for its unit.
-            _ if area.width < 80.0 => ("centered faint", noun.to_owned()),
+            (0, 0) if area.width < 80.0 => ("centered faint", noun.to_owned()),
             (0, 0) => ("centered faint", unit::percent(copies / self.total_copies as f64)),
             // Writes during the move also reach a new machine, so the two counts can differ slightly.
             (0, _) if machine.is_new => ("centered moved", "all new".to_owned()),
