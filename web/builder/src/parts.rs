@@ -230,7 +230,7 @@ pub fn first_created_table(text: &str) -> Option<String> {
     let all = statements(text);
     let tokens = all.iter().flat_map(Statement::body);
     let mut scripts = tokens.filter(|token| token.kind == TokenKind::Quoted);
-    scripts.find_map(|script| crate::sql_tables::first_created(&script.unquoted()))
+    scripts.find_map(|script| crate::sql_tables::first_created(script.unquoted()))
 }
 
 #[cfg(test)]

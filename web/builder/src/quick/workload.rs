@@ -161,5 +161,5 @@ pub(crate) fn cacheable_table(start: &Statement<'_>) -> Option<String> {
         return Some("usertable".to_owned());
     }
     let mut templates = start.body().iter().filter(|token| token.kind == TokenKind::Quoted);
-    templates.find_map(|template| crate::sql_tables::read_by_key(&template.unquoted()))
+    templates.find_map(|template| crate::sql_tables::read_by_key(template.unquoted()))
 }

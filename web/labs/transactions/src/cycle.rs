@@ -122,8 +122,7 @@ pub(crate) fn Analysis(database: Memo<Option<DatabaseView>>) -> impl IntoView {
 /// alone would suggest that a correct database is broken.
 fn violated_levels(db: &DatabaseView) -> Option<AnyView> {
     let levels = db.weakest_violated_levels.join(" or ").replace('-', " ");
-    let violates_namesake =
-        db.weakest_violated_levels.iter().any(|level| *level == "repeatable-read");
+    let violates_namesake = db.weakest_violated_levels.contains(&"repeatable-read");
     let text = if db.isolation.level == "repeatable-read" && violates_namesake {
         "No order of running these transactions one at a time gives this result. Many databases \
          allow that at the level that they call repeatable read. Serializable prevents it."

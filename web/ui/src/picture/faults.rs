@@ -33,7 +33,7 @@ pub fn cluster_nodes(session: &Session, snapshot: &Snapshot, cluster: usize) -> 
     for (node, trouble) in nodes.iter_mut().zip(troubles) {
         if node.warning.is_none() {
             node.warning = trouble_label(trouble);
-            node.lost_requests = u64::from(trouble.timeouts + trouble.failures);
+            node.lost_requests = trouble.timeouts + trouble.failures;
         }
     }
     nodes

@@ -149,13 +149,13 @@ impl Overview {
         match &self.map.scheme {
             _ if area.width <= 0.0 => {}
             Scheme::Ring(tokens) => {
-                ring = Some(hash_ring::draw_overview(&mut scene, subject, tokens, area))
+                ring = Some(hash_ring::draw_overview(&mut scene, subject, tokens, area));
             }
             Scheme::Ranges(entries) if is_labelled => {
-                ranges::draw(&mut scene, subject, entries, area)
+                ranges::draw(&mut scene, subject, entries, area);
             }
             Scheme::Directory(entries) if is_labelled => {
-                tables::draw_directory(&mut scene, subject, entries, area)
+                tables::draw_directory(&mut scene, subject, entries, area);
             }
             Scheme::Ranges(entries) | Scheme::Directory(entries) => {
                 let owners = Vec::from_iter(entries.iter().map(|Partition { owner, .. }| *owner));
