@@ -3,19 +3,20 @@
 //! Unlike times, these counts do not depend on the machine, so the test at the end can fail when one
 //! grows. This is a program of its own because it counts every allocation in its process.
 
-use std::alloc::System;
 use std::env;
 use std::process::Command;
 
+use mimalloc::MiMalloc;
 use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::labs::sql::Process;
 use shardlab::session::{Limits, MemoryBudget, Session};
 use shardlab_bench_report::{Measurement, report_skipped};
-use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
+use stats_alloc::StatsAlloc;
 
+/// The allocator of the CLI, so that the instructions are those of `shardlab run`.
 #[global_allocator]
-static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+static ALLOCATOR: StatsAlloc<MiMalloc> = StatsAlloc::new(MiMalloc);
 
 const LOAD: &str = "sql 4 shards, 3 replicas\nworkload tpcc, 4 warehouses, 200/s, 32 clients\n";
 /// A run of this many seconds is subtracted, to leave out start-up and loading.

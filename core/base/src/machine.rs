@@ -172,6 +172,9 @@ pub enum Effect<M: Machine> {
         after: Duration,
     },
     CancelTimer(M::Timer),
+    /// Fires a timer as soon as the other effects have been executed, without an event of its own.
+    /// After `Persist`, this tells the machine that the write has completed.
+    Notify(M::Timer),
     /// Models read latency: `timer` fires when the read completes. No data is delivered; the
     /// machine must keep an in-memory copy of what it has stored.
     ReadDisk {
@@ -212,6 +215,7 @@ impl<M: Machine> Effect<M> {
             }
             Self::SetTimer { timer, after } => Effect::SetTimer { timer: timer.into(), after },
             Self::CancelTimer(timer) => Effect::CancelTimer(timer.into()),
+            Self::Notify(timer) => Effect::Notify(timer.into()),
             Self::ReadDisk { timer, bytes } => Effect::ReadDisk { timer: timer.into(), bytes },
             Self::Persist(write) => Effect::Persist(write.into()),
             Self::Fence => Effect::Fence,
@@ -315,6 +319,11 @@ impl<'a, M: Machine> Context<'a, M> {
 
     pub fn cancel_timer(&mut self, timer: M::Timer) {
         self.emit(Effect::CancelTimer(timer));
+    }
+
+    /// See [`Effect::Notify`].
+    pub fn notify(&mut self, timer: M::Timer) {
+        self.emit(Effect::Notify(timer));
     }
 
     /// Fires `timer` after a simulated read of `bytes`.

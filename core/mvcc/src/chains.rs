@@ -5,7 +5,6 @@
 //! garbage collection and change feeds visit only the chains that concern them.
 
 use alloc::collections::BTreeMap;
-use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
 use smallvec::SmallVec;
 
@@ -37,7 +36,7 @@ pub trait ChainMap<K, T, V> {
 pub struct IndexedChains<K: Ord, T: Ord, V> {
     pub(crate) by_key: BTreeMap<K, Chain<T, V>>,
     /// The keys that have a version superseded at each timestamp.
-    pub(crate) keys_by_time: BTreeMap<T, Vec<K>>,
+    pub(crate) keys_by_time: BTreeMap<T, SmallVec<K, 2>>,
 }
 
 impl<K: Ord, T: Ord, V> Default for IndexedChains<K, T, V> {

@@ -18,6 +18,7 @@
 mod tests;
 
 use alloc::collections::BTreeMap;
+use alloc::collections::btree_map::Entry;
 use alloc::vec;
 use alloc::vec::Vec;
 use serde::{Deserialize, Serialize};
@@ -90,6 +91,13 @@ impl<K: Ord + Clone, O: Copy + Eq> LockTable<K, O> {
         mode: LockMode,
         seq: u32,
     ) -> Result<(), Vec<O>> {
+        // Most keys are free and nobody waits, which takes a single lookup to find out.
+        if self.queue.is_empty()
+            && let Entry::Vacant(free) = self.granted.entry(key.clone())
+        {
+            free.insert([Claim { owner, mode, seq }].into());
+            return Ok(());
+        }
         let blockers = self.blockers(owner, key, mode);
         if !blockers.is_empty() {
             return Err(blockers);

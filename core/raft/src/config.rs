@@ -28,6 +28,9 @@ pub struct Config {
     /// How long a leader may serve reads locally after sending a heartbeat that a quorum
     /// acknowledged. `None` disables leases.
     pub lease: Option<Duration>,
+    /// A busy leader leaves it to its next append or heartbeat to announce a commit. That saves a
+    /// third of its messages, but its followers apply entries a little later.
+    pub piggybacks_commits: bool,
     /// The most unacknowledged appends, or snapshot chunks, that one follower may have.
     pub max_inflight_appends: u32,
     /// The most unacknowledged bytes that one follower may have.
@@ -56,6 +59,7 @@ impl Default for Config {
             pre_vote: true,
             check_quorum: true,
             lease: None,
+            piggybacks_commits: false,
             max_inflight_appends: 256,
             max_inflight_bytes: 4 << 20,
             max_append_bytes: 64 << 10,

@@ -30,6 +30,8 @@ use shardlab_base::{NodeId, Time};
 /// Maximum number of unconfirmed heartbeat rounds whose start times are kept. Forgetting
 /// one is safe: a late quorum for it then merely fails to extend the lease and the safe time.
 const MAX_PENDING_ROUNDS: usize = 64;
+/// A leader counts as busy after a heartbeat interval with this many appends.
+const MIN_BUSY_APPENDS: u32 = 4;
 
 impl<P: Payload> Node<P> {
     /// Sets up the state and the timers of a node that has just won an election.
@@ -117,6 +119,7 @@ impl<P: Payload> Node<P> {
             payloads.into_iter().map(|data| Entry::new(term, data)).collect();
         self.leader_state.uncommitted_bytes += entries.iter().map(Entry::bytes).sum::<u64>();
         self.append_in_memory(&entries);
+        self.leader_state.recent_appends += 1;
         // A membership takes effect as soon as it is appended.
         if self.membership_index() > after {
             self.trace_membership(ctx);
@@ -256,6 +259,8 @@ impl<P: Payload> Node<P> {
     pub(super) fn on_heartbeat_timer(&mut self, ctx: &mut NodeContext<'_, P>) {
         if self.role == Role::Leader {
             ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
+            let appends = core::mem::take(&mut self.leader_state.recent_appends);
+            self.leader_state.is_busy = appends >= MIN_BUSY_APPENDS;
             self.start_heartbeat_round(ctx);
             self.advance_readmission(ctx);
             self.advance_reconfiguration(ctx);
@@ -449,6 +454,9 @@ impl<P: Payload> Node<P> {
     }
 
     fn send_commit_to_peer_index(&mut self, peer_index: usize, ctx: &mut NodeContext<'_, P>) {
+        if self.config.piggybacks_commits && self.leader_state.is_busy {
+            return;
+        }
         let commit = self.commit_for_peer(peer_index);
         let Some(Peer { node, progress }) = self.leader_state.peers.get_mut(peer_index) else {
             return;

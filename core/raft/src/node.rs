@@ -167,6 +167,10 @@ pub(super) struct LeaderState<P: Payload> {
     pub transfer: Option<Transfer>,
     /// The last batch sent, which is reused for other followers at the same index.
     pub cached_batch: Option<CachedBatch<P>>,
+    /// The number of appends to the leader's log since its latest periodic heartbeat.
+    pub recent_appends: u32,
+    /// The next append is expected soon enough to carry the commit index.
+    pub is_busy: bool,
 }
 
 impl<P: Payload> Default for LeaderState<P> {
@@ -182,6 +186,8 @@ impl<P: Payload> Default for LeaderState<P> {
             lease_revoked: false,
             transfer: None,
             cached_batch: None,
+            recent_appends: 0,
+            is_busy: false,
         }
     }
 }

@@ -12,7 +12,8 @@
 use shardlab_base::Duration;
 use shardlab_base::text::reader::{ParseResult, Reader};
 
-const TIME_SLICE: Duration = Duration::millis(5);
+/// The longest time for which the fixed cost of a request keeps other messages waiting.
+pub const TIME_SLICE: Duration = Duration::millis(5);
 
 /// Parses the time after `request`.
 pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {

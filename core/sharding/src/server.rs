@@ -138,6 +138,8 @@ pub struct Server<S: Service, H: Handler<Service = S>> {
     /// Never 0, which is `IMMEDIATE_REQUEST`.
     next_read_id: u32,
     tasks: VecDeque<Task<S, H::Token>>,
+    /// Set during `handle_and_run_task`, which makes a timer for `tasks` unnecessary.
+    will_run_task: bool,
     /// Keyed by a hash of the group and command, to suppress duplicate proposals.
     proposed: BTreeMap<u64, Proposal>,
     /// Leader hints for other groups.
@@ -212,6 +214,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
             reads: Vec::new(),
             next_read_id: 1,
             tasks: VecDeque::new(),
+            will_run_task: false,
             proposed: BTreeMap::new(),
             leaders: BTreeMap::new(),
             ready_announced_at: BTreeMap::new(),
@@ -309,10 +312,23 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
         self.schedule_tasks(ctx);
     }
 
+    /// Runs `handle`, which may queue tasks but must not write to the disk. The step's write is then
+    /// still free, so the oldest task runs at once instead of waiting for a timer.
+    pub fn handle_and_run_task(
+        &mut self,
+        ctx: &mut ServerContext<'_, H>,
+        handle: impl FnOnce(&mut Self, &mut ServerContext<'_, H>),
+    ) {
+        self.will_run_task = true;
+        handle(self, ctx);
+        self.will_run_task = false;
+        self.run_next_task(ctx);
+    }
+
     /// Call before issuing a disk write: a timer set after one starts only when the write
     /// completes.
     pub fn schedule_tasks(&self, ctx: &mut ServerContext<'_, H>) {
-        if !self.tasks.is_empty() {
+        if !self.tasks.is_empty() && !self.will_run_task {
             ctx.set_timer(ShardingTimer::RunTask.into(), Duration::ZERO);
         }
     }
@@ -426,7 +442,6 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
     }
 
     /// Runs the oldest task. Each arm schedules the remaining ones, directly or in `step_host`.
-    #[cold]
     fn run_next_task(&mut self, ctx: &mut ServerContext<'_, H>) {
         let Some(task) = self.tasks.pop_front() else { return };
         match task {
@@ -577,6 +592,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 ctx.set_timer(ShardingTimer::Raft(timer).into(), after);
             }
             Effect::CancelTimer(timer) => ctx.cancel_timer(ShardingTimer::Raft(timer).into()),
+            Effect::Notify(timer) => ctx.notify(ShardingTimer::Raft(timer).into()),
             Effect::ReadDisk { timer, bytes } => {
                 ctx.read_disk(ShardingTimer::Raft(timer).into(), bytes);
             }

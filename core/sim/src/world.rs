@@ -482,6 +482,10 @@ impl<M: Machine> World<M> {
                 Effect::CancelTimer(timer) => {
                     self.nodes[node.index()].timers.retain(|active| active.timer != timer);
                 }
+                Effect::Notify(timer) => {
+                    self.execute_effects(node, cause, out);
+                    return self.dispatch(node, cause, Input::Timer(timer), out);
+                }
                 Effect::Persist(write) => return self.begin_write(node, write, cause),
                 Effect::Fence => {
                     if !self.nodes[node.index()].pending_writes.is_empty() {

@@ -22,7 +22,7 @@ const MAX_FANOUT: usize = 32;
 const MIN_FANOUT: usize = MAX_FANOUT / 2;
 /// A full leaf grows by this many entries. Doubling would waste memory in every clone of the tree,
 /// because most copies of a leaf receive only a few inserts before they are copied again.
-const LEAF_GROWTH: usize = 4;
+const LEAF_GROWTH: usize = 8;
 
 /// A search within a node advances by this many keys at a time (see `count_preceding`).
 const SEARCH_STRIDE: usize = 4;
@@ -262,6 +262,23 @@ impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
     #[must_use]
     pub fn nth(&self, rank: u64) -> Option<&(K, V)> {
         Scan::new(&self.root, rank..self.len()).next()
+    }
+
+    /// The value of `key`. Copies the shared nodes on its path, even if the key is absent.
+    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        let mut node = &mut self.root;
+        loop {
+            match Rc::make_mut(node) {
+                Node::Leaf(entries) => {
+                    let index = search_leaf(entries, key).ok()?;
+                    return Some(&mut entries[index].1);
+                }
+                Node::Inner(children) => {
+                    let index = child_index_for(children, key);
+                    node = &mut children[index].node;
+                }
+            }
+        }
     }
 
     /// The entries from `low` on. Unlike that of `scan`, the iterator does not borrow the bound.

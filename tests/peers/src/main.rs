@@ -25,6 +25,7 @@ mod shards;
 mod sql;
 mod sqllogictest;
 mod store;
+mod tpcc_cpu;
 mod tpcc_load;
 mod tpch;
 mod txn;
@@ -39,6 +40,7 @@ fn main() {
         "sql" => sql::run(),
         "writes" => writes::run(),
         "tpch" => tpch::run(),
+        "tpcc-cpu" => tpcc_cpu::run().expect("failed to run TPC-C on PostgreSQL"),
         "tpcc-load" => tpcc_load::run(),
         "sqllogictest" => sqllogictest::run(),
         "record" => record::run().expect("failed to run pgbench through the proxy"),

@@ -223,7 +223,7 @@ impl ShardlabCluster {
                     Effect::SetTimer { timer: timer @ ours::Timer::Stored(_), .. } => {
                         stored_timer = Some(timer);
                     }
-                    Effect::SetTimer { .. } | Effect::CancelTimer(_) => {}
+                    Effect::SetTimer { .. } | Effect::CancelTimer(_) | Effect::Notify(_) => {}
                     Effect::Fence | Effect::Reply { .. } | Effect::Trace(_) => {}
                     Effect::Halt | Effect::ReadDisk { .. } => {}
                 }

@@ -15,7 +15,7 @@ pub(super) fn saturates_the_cluster_and_adds_a_machine(
 ) -> Result<(), String> {
     let window = ctx.window;
     let lab = open_calm_cluster(ctx)?;
-    slide_to(&lab, "Load", "110 requests/s")?;
+    slide_to(&lab, "Load", "440 requests/s")?;
     lab.wait_for_text(SATURATION_MARK, "saturated at")?;
     play_for(&lab, /* seconds */ 5)?;
     ensure(window.find_all(SCALE_OUT_MET)?.is_empty(), "four machines served the whole load")?;

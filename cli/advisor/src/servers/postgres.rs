@@ -3,7 +3,7 @@
 
 use super::{Directory, Process, run};
 use crate::Result;
-use postgres::{Config, NoTls};
+use postgres::{Client, Config, NoTls};
 use std::os::unix::fs::{MetadataExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
@@ -87,6 +87,14 @@ impl Postgres {
             .user("postgres")
             .dbname("postgres");
         config
+    }
+
+    /// The CPU time that the server has spent on `client`'s connection, in nanoseconds. Only Linux
+    /// reports it.
+    pub fn cpu_nanos(client: &mut Client) -> Result<u64> {
+        let process: i32 = client.query_one("select pg_backend_pid()", &[])?.get(0);
+        let statistics = std::fs::read_to_string(format!("/proc/{process}/schedstat"))?;
+        Ok(statistics.split(' ').next().unwrap_or_default().parse()?)
     }
 
     fn create_data_directories(&self, bin_dir: &Path, count: usize) -> Result<()> {

@@ -178,7 +178,7 @@ impl<S: Service> Host<S> {
                     hosted.timers.remove(&timer);
                 }
                 // Storage is in memory, so reads complete immediately.
-                Effect::ReadDisk { timer, .. } => {
+                Effect::ReadDisk { timer, .. } | Effect::Notify(timer) => {
                     hosted.timers.insert(timer, Instant::now());
                 }
                 // Writes also complete immediately.

@@ -18,6 +18,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
+use smallvec::SmallVec;
 
 /// Records a destroyed replica, so that its id is not reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -116,7 +117,7 @@ impl<P: Payload> GroupWrite<P> {
 /// An ordered batch of the groups' writes.
 #[derive(Clone, Debug)]
 pub struct Write<P: Payload> {
-    pub parts: Vec<WritePart<P>>,
+    pub parts: SmallVec<WritePart<P>, 1>,
 }
 
 /// One group's change within a [`Write`].

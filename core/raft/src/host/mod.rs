@@ -459,8 +459,8 @@ fn effect_sink<A: App>(
         Effect::CancelTimer(timer) => timers.disarm(group, timer),
         Effect::Trace(event) if after_write => outbox.event(HostEvent::Raft(group, event)),
         Effect::Trace(event) => ctx.trace(HostEvent::Raft(group, event)),
-        // Nodes emit neither: the host polls for results, and the disk is read only at startup.
-        Effect::Reply { .. } | Effect::ReadDisk { .. } => {}
+        // Nodes emit none of these: the host polls for results, and reads the disk only at startup.
+        Effect::Reply { .. } | Effect::ReadDisk { .. } | Effect::Notify(_) => {}
         Effect::Halt => outbox.halted = true,
     }
 }

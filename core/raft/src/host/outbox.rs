@@ -94,7 +94,7 @@ struct InflightWrite {
 #[derive(Clone, Debug)]
 pub(super) struct Outbox<A: App> {
     immediate: PeerBatches<A>,
-    writes: Vec<WritePart<A>>,
+    writes: SmallVec<WritePart<A>, 1>,
     /// Sent once `writes` are durable.
     deferred: PeerBatches<A>,
     /// Set if deferred messages must wait for an earlier write that is still in flight. A new write
@@ -119,7 +119,7 @@ impl<A: App> Default for Outbox<A> {
     fn default() -> Self {
         Self {
             immediate: PeerBatches::default(),
-            writes: Vec::new(),
+            writes: SmallVec::new(),
             deferred: PeerBatches::default(),
             needs_fence: false,
             events: VecDeque::new(),
@@ -211,8 +211,8 @@ impl<A: App> Outbox<A> {
         if !self.writes.is_empty() {
             self.write_seq = self.write_seq.wrapping_add(1);
             ctx.persist(Write { parts: core::mem::take(&mut self.writes) });
-            // Effects after a write are held until it is durable, so this timer signals completion.
-            ctx.set_timer(Timer::Stored(self.write_seq), Duration::ZERO);
+            // Effects after a write are held until it is durable, so this signals its completion.
+            ctx.notify(Timer::Stored(self.write_seq));
         } else if self.needs_fence {
             ctx.fence();
         }

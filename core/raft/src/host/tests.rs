@@ -569,7 +569,7 @@ fn partially_created_replica_is_ignored() {
     let save_hard_state = || GroupWrite::Raft(crate::Write::<TestPayload>::HardState(hard_state));
     let part = |change: GroupWrite<TestPayload>| WritePart { group: GroupId(7), change };
     let mut durable = Durable::default();
-    Write { parts: alloc::vec![part(save_hard_state())] }.apply(&mut durable);
+    Write { parts: [part(save_hard_state())].into() }.apply(&mut durable);
     let mut effects = Vec::new();
     let mut rng = Rng::derive(1, 1);
     let mut ctx = Context::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);
@@ -579,6 +579,6 @@ fn partially_created_replica_is_ignored() {
     let mut durable = Durable::default();
     let replica = crate::ReplicaId(5);
     let destroy = GroupWrite::Destroy(Tombstone { replica });
-    Write { parts: alloc::vec![part(destroy), part(save_hard_state())] }.apply(&mut durable);
+    Write { parts: [part(destroy), part(save_hard_state())].into() }.apply(&mut durable);
     assert!(durable.groups.is_empty() && durable.tombstones.contains_key(&GroupId(7)));
 }

@@ -250,7 +250,7 @@ impl TestNetwork {
                     stored_timer = Some(timer);
                 }
                 Effect::Trace(event) => self.events.push((node, event)),
-                Effect::SetTimer { .. } | Effect::CancelTimer(_) => {}
+                Effect::SetTimer { .. } | Effect::CancelTimer(_) | Effect::Notify(_) => {}
                 Effect::Fence | Effect::Reply { .. } | Effect::Halt | Effect::ReadDisk { .. } => {}
             }
         }

@@ -199,6 +199,9 @@ pub struct Index {
     pub predicate: Option<IndexPredicate>,
 }
 
+/// The values that a row has in an index. Most keys are short enough to need no allocation.
+pub type Key = smallvec::SmallVec<Value, 4>;
+
 impl Index {
     /// The ending of the name that PostgreSQL would generate for the index, as in `users_pkey`.
     pub fn name_suffix(&self) -> &'static str {
@@ -258,10 +261,10 @@ impl Index {
     /// The index key of `row`. Rows outside a partial index get NULLs, so they never conflict. So
     /// do rows whose key fails to evaluate, which a write has already rejected.
     #[must_use]
-    pub fn key(&self, row: &[Value]) -> Vec<Value> {
+    pub fn key(&self, row: &[Value]) -> Key {
         if self.is_stored_by_exprs() {
             let key = self.computed_key(row, &ResourceMeter::for_accepted_row());
-            return key.ok().flatten().unwrap_or_else(|| [Value::Null].into());
+            return key.ok().flatten().map_or_else(|| [Value::Null].into(), Key::from);
         }
         let is_indexed = self.includes_row(row);
         self.columns

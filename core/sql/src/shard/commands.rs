@@ -25,6 +25,7 @@ use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_mvcc::LockMode;
+use shardlab_sql_query::catalog::Key;
 use shardlab_sql_query::statistics::{RowCounts, TableRowCount};
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_value::error::protocol_error;
@@ -50,6 +51,12 @@ impl Effects {
     /// For a caller that needs only the cost of a command.
     pub(crate) fn without_lists() -> Self {
         Self { skips_lists: true, ..Self::default() }
+    }
+
+    pub(super) fn reserve_locks(&mut self, count: usize) {
+        if !self.skips_lists {
+            self.locks.reserve(count);
+        }
     }
 }
 
@@ -341,7 +348,7 @@ impl ShardStore {
         for (index_position, index) in unique_indexes {
             let new_rows = write.rows.iter().filter_map(|written| written.write.row());
             // A key with a NULL never conflicts.
-            let mut keys: Vec<Vec<Value>> = new_rows
+            let mut keys: Vec<Key> = new_rows
                 .map(|row| index.key(row))
                 .filter(|key| !key.iter().any(Value::is_null))
                 .collect();
@@ -466,6 +473,9 @@ impl ShardStore {
 
     /// Moves the transaction's writes into the tables, and records each in the version history.
     fn commit_intents(&mut self, txn: &ShardTxn, timestamp: Timestamp, effects: &mut Effects) {
+        if !effects.skips_lists {
+            effects.changes.reserve(txn.written_row_count());
+        }
         for table in txn.tables() {
             for LatestWrite { row_id, write } in txn.writes(table) {
                 let change = self.commit_write(table, row_id, write, timestamp);

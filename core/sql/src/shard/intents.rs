@@ -126,6 +126,10 @@ impl ShardTxn {
         self.intents.keys()
     }
 
+    pub(super) fn written_row_count(&self) -> usize {
+        self.intents.values().map(|intents| intents.keys().len()).sum()
+    }
+
     /// Whether the transaction cannot commit on another shard before it has prepared on this one.
     pub(super) fn has_yet_to_vote(&self) -> bool {
         self.was_sent_writes && self.prepared_at.is_none()

@@ -74,7 +74,8 @@ impl KeyValues {
         })
     }
 
-    pub(super) fn to_vec(&self) -> Vec<Value> {
+    #[must_use]
+    pub fn to_vec(&self) -> Vec<Value> {
         self.iter().map(Cow::into_owned).collect()
     }
 

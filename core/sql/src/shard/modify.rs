@@ -108,7 +108,7 @@ impl ShardStore {
         modification: &Modification,
         effects: &mut Effects,
     ) -> SqlResult<ShardResponse> {
-        let table: Rc<str> = modification.table.name.as_str().into();
+        let table = self.shared_name(&modification.table.name);
         // A pushed-down UPDATE changes no key, so the weaker lock suffices.
         let mode =
             if modification.assigned.is_some() { LockMode::NoKeyUpdate } else { LockMode::Update };
@@ -116,6 +116,7 @@ impl ShardStore {
         self.check_rows_not_held(context, &table, rows.iter().map(|row| modification.row_id(row)))?;
         // Lock the rows, and collect the IDs of those that have changed since the snapshot.
         let mut changed = Vec::new();
+        effects.reserve_locks(rows.len());
         for row_id in rows.iter().map(|row| modification.row_id(row)) {
             let target = LockTarget::Row { row_id, table: Rc::clone(&table) };
             let status = self.lock(
@@ -162,7 +163,7 @@ impl ShardStore {
         changed: &[i64],
         effects: &mut Effects,
     ) -> SqlResult<()> {
-        let table = modification.table.name.as_str().into();
+        let table = self.shared_name(&modification.table.name);
         let recheck = TxnContext {
             recheck_rows: vec![RecheckRows { table, row_ids: changed.to_vec() }],
             ..context.clone()
@@ -182,8 +183,11 @@ impl ShardStore {
         rows: &[Row],
         effects: &mut Effects,
     ) -> SqlResult<ShardResponse> {
-        let table = modification.table.name.as_str().into();
+        let table = self.shared_name(&modification.table.name);
         let mut receipt = Receipt { modified_rows: rows.len(), ..Receipt::default() };
+        if modification.returning.is_some() {
+            receipt.returned.reserve_exact(rows.len());
+        }
         let memory = self.memory_allowance(context);
         let mut write = TableWrite { table, rows: Vec::with_capacity(rows.len()) };
         for (position, row) in rows.iter().enumerate() {
@@ -202,6 +206,7 @@ impl ShardStore {
         effects.rows_processed += rows.len() as u64;
         self.check_write_not_held(context, &write)?;
         if !modification.commit && !effects.skips_lists {
+            effects.uncommitted_rows.reserve(rows.len());
             effects
                 .uncommitted_rows
                 .extend(write.rows.iter().filter_map(|written| written.write.row()).cloned());

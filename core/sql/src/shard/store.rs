@@ -115,6 +115,11 @@ impl ShardStore {
         self.partitions.get(table).map(Rc::as_ref)
     }
 
+    /// The name of a table, without another allocation if the table is stored here.
+    pub(super) fn shared_name(&self, table: &str) -> Rc<str> {
+        self.partitions.get_key_value(table).map_or_else(|| table.into(), |(name, _)| name.clone())
+    }
+
     /// This shard's part of each table, by table name.
     pub fn partitions(&self) -> impl Iterator<Item = (&str, &TablePartition)> {
         self.partitions.iter().map(|(name, partition)| (&**name, &**partition))

@@ -69,7 +69,7 @@ impl ShardStore {
             ShardRequest::Probe { table, index, keys } if is_prepared => {
                 let Some(partition) = self.partition(table) else { return false };
                 let Some(index) = partition.table().indexes.get(*index) else { return false };
-                self.images(other, table).any(|row| keys.contains(&index.key(&row).into()))
+                self.images(other, table).any(|row| keys.contains(&index.key(&row)[..].into()))
             }
             // An update of the shard key moves a row here, but locks it only on the shard that it
             // left. The lock table here would not block the request, so it waits for the outcome.

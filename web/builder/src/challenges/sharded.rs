@@ -1,7 +1,7 @@
 //! The challenges of the SQL and key-value clusters: lose a leader, scale out, and cure a hot key.
 //!
-//! The presets share one scale. They are calm at 50 requests a second, saturate below 100, and
-//! serve 110 once they have grown. One machine alone serves fewer than 40, so a key with 90 % of
+//! The presets share one scale. They are calm at 200 requests a second, saturate below 400, and
+//! serve 440 once they have grown. One machine alone serves fewer than 170, so a key with 90 % of
 //! the normal load overloads it.
 
 use shardlab_base::Time;
@@ -23,8 +23,8 @@ pub(crate) const UNREPLICATED_SQL: &[Challenge] =
     &[LOSE_WORKER, SCALE_OUT_EVEN_LOAD, CACHE_HOT_KEY];
 pub(crate) const KEY_VALUE: &[Challenge] = &[KILL_LEADER, SCALE_OUT, UPGRADE_FOR_HOT_KEY];
 
-const NORMAL_LOAD: u32 = 50;
-const HIGH_LOAD: u32 = 110;
+const NORMAL_LOAD: u32 = 200;
+const HIGH_LOAD: u32 = 440;
 const HOT_KEY: &str = "user:1";
 const HOT_PERCENT: u32 = 90;
 
@@ -38,11 +38,11 @@ const KILL_LEADER: Challenge = Challenge {
             conditions: &[AtLeast(MachinesDown, 1.0), Grows(Custom(stalled_count), 1.0)],
         },
         Phase {
-            awaits: "a new leader and 30 requests/s",
+            awaits: "a new leader and 120 requests/s",
             seconds: 2,
             conditions: &[
                 AtLeast(MachinesDown, 1.0),
-                Grows(Completed, 60.0),
+                Grows(Completed, 240.0),
                 GrowsAtMost(Metric("failed"), 0.0),
             ],
         },
@@ -65,7 +65,7 @@ const LOSE_WORKER: Challenge = Challenge {
         Phase {
             awaits: "“Heal all”, then 2 s without a failure",
             seconds: 2,
-            conditions: &[Grows(Completed, 15.0), GrowsAtMost(Metric("failed"), 0.0)],
+            conditions: &[Grows(Completed, 60.0), GrowsAtMost(Metric("failed"), 0.0)],
         },
     ],
     demonstration: |session| {
@@ -80,13 +80,13 @@ const LOSE_WORKER: Challenge = Challenge {
 };
 
 const SCALE_OUT: Challenge = Challenge {
-    title: "Serve 110 requests a second",
+    title: "Serve 440 requests a second",
     hint: "Raise the load until a machine saturates, then press Add machine.",
     goal: &[Phase {
         awaits: "4 s at that throughput",
         seconds: 4,
-        // The full load is 440 requests, of which a few are still in flight at the last sample.
-        conditions: &[Grows(Completed, 432.0), GrowsAtMost(SlowerThan(500), 40.0)],
+        // The full load is 1,760 requests, of which a few are still in flight at the last sample.
+        conditions: &[Grows(Completed, 1_728.0), GrowsAtMost(SlowerThan(500), 160.0)],
     }],
     demonstration: |session| scale_out(session, /* machines */ 1),
     cure_len: 1,
@@ -107,9 +107,9 @@ const CACHE_HOT_KEY: Challenge = Challenge {
             awaits: "a queue on one machine",
             seconds: 1,
             conditions: &[
-                AtLeast(LongestQueue, 6.0),
+                AtLeast(LongestQueue, 24.0),
                 AtMost(MachinesDown, 0.0),
-                GrowsAtMost(Completed, 65.0),
+                GrowsAtMost(Completed, 260.0),
             ],
         },
         // Only a hot key is read again before its cache entry expires.
@@ -118,8 +118,8 @@ const CACHE_HOT_KEY: Challenge = Challenge {
             seconds: 2,
             conditions: &[
                 AtLeast(Metric("cache-hit-rate"), 0.3),
-                Grows(Completed, 80.0),
-                GrowsAtMost(SlowerThan(300), 2.0),
+                Grows(Completed, 320.0),
+                GrowsAtMost(SlowerThan(300), 8.0),
             ],
         },
     ],
@@ -136,15 +136,15 @@ const UPGRADE_FOR_HOT_KEY: Challenge = Challenge {
         Phase {
             awaits: "a hot key to slow requests",
             seconds: 1,
-            conditions: &[AtLeast(Custom(hot_share), 0.5), Grows(SlowerThan(300), 10.0)],
+            conditions: &[AtLeast(Custom(hot_share), 0.5), Grows(SlowerThan(300), 40.0)],
         },
         Phase {
             awaits: "“Upgrade its machine”, then 2 s of fast requests",
             seconds: 2,
             conditions: &[
                 AtLeast(Custom(hot_share), 0.5),
-                Grows(Completed, 90.0),
-                GrowsAtMost(SlowerThan(300), 2.0),
+                Grows(Completed, 360.0),
+                GrowsAtMost(SlowerThan(300), 8.0),
             ],
         },
     ],

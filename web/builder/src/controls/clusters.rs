@@ -47,7 +47,19 @@ pub(super) const SQL: &[Control] = &[
     count("Shards", &["shard"], "1 2 3 4 5 6 8 12 16 32").with_default("4"),
     REPLICAS,
     count("Machines", &["machine"], SIZES).automatic("Automatic"),
-    REQUEST_COST,
+    choice(
+        "CPU speed",
+        After("cpu-scale"),
+        &[
+            NamedValue { text: "1x", label: "Real" },
+            NamedValue { text: "10x", label: "10 times slower" },
+            NamedValue { text: "120x", label: "120 times slower" },
+            NamedValue { text: "500x", label: "500 times slower" },
+        ],
+    )
+    .with_default("1x")
+    .only_if(|statement| !statement.has_any(&["request", "row"])),
+    REQUEST_COST.only_if(|statement| statement.has_any(&["request", "row"])),
     count("Gateways", &["gateway"], "1 2 3 4").with_default("1"),
     choice(
         "Placement",

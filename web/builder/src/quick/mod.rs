@@ -62,7 +62,7 @@ pub struct Setting {
     /// Whether a change rewrites a declaration, so that the scenario runs again from its start.
     pub reruns: bool,
     /// A consequence of the value in force that the user might not expect.
-    pub note: Option<&'static str>,
+    pub note: Option<String>,
 }
 
 impl Setting {
@@ -152,9 +152,12 @@ fn traffic_settings(past: &Past, all: &[Statement<'_>], form: &[Section]) -> Opt
         Some(share) => sliders::hot_key(share),
         None => workload::KeyParameter::of(&running).map(|key| sliders::hot_parameter(&key)),
     };
-    let note = (past.running_traffic_count(all) > 1).then_some("Other traffic adds to this load.");
-    let load =
-        load.map(|rate| Setting { note, ..Setting::new(Widget::LoadSlider, section.id, rate) });
+    let load = load.map(|rate| {
+        let is_shared = past.running_traffic_count(all) > 1;
+        let note = is_shared.then(|| "Other traffic adds to this load.".to_owned());
+        let note = note.or_else(|| sliders::scale_note(&rate.value, all));
+        Setting { note, ..Setting::new(Widget::LoadSlider, section.id, rate) }
+    });
     let hot_key = hot_key.map(|share| Setting::new(Widget::HotKeySlider, section.id, share));
     Some(load.into_iter().chain(hot_key).collect())
 }

@@ -4,6 +4,7 @@
 //! further stop, so the thumb always shows the value in force.
 
 use shardlab_base::text::quantity::parse_quantity;
+use shardlab_layout::unit::with_commas;
 
 use super::workload::KeyParameter;
 use super::{Setting, control};
@@ -13,30 +14,58 @@ use crate::{Choice, ControlView, Kind, Section, hot_key};
 
 /// Requests per second for a cluster of unknown capacity.
 const RATES: [u32; 14] = [1, 2, 5, 10, 20, 30, 50, 75, 100, 150, 200, 300, 500, 1000];
-/// Machines with a `request` cost saturate early, so they get this many equal steps instead.
+/// Slow machines saturate early, so they get this many equal steps instead.
 const SMALL_CLUSTER_STOPS: u32 = 12;
-/// Each step is this many requests per second for every four machines.
-const SMALL_CLUSTER_STEP: u32 = 10;
+/// Each step adds about this much CPU time per second, in microseconds, for every four machines.
+const SMALL_CLUSTER_STEP_MICROS: u64 = 260_000;
+/// Roughly the CPU time of a read on a real server.
+const REAL_READ_MICROS: u64 = 50;
 const HOT_PERCENTAGES: [u32; 9] = [10, 20, 30, 40, 50, 60, 70, 80, 90];
 
 pub(super) fn millionths(quantity: &str) -> Option<i64> {
     parse_quantity(quantity).map(|quantity| quantity.millionths)
 }
 
-/// The declaration of a cluster whose machines spend a fixed time on each request.
+/// The declaration of a cluster whose machines are slower than real ones.
 pub(super) fn small_cluster<'s, 't>(all: &'s [Statement<'t>]) -> Option<&'s Statement<'t>> {
     all.iter().find(|statement| {
         matches!(Kind::of(statement), Some(Kind::Sql | Kind::Shards))
-            && statement.has_any(&["request"])
+            && statement.has_any(&["request", "cpu-scale"])
     })
+}
+
+fn cpu_scale(cluster: &Statement<'_>) -> Option<u64> {
+    Field::After("cpu-scale").read(cluster)?.strip_suffix('x')?.parse().ok()
+}
+
+/// The CPU time of a read on the machines of a small cluster.
+fn read_micros(cluster: &Statement<'_>) -> Option<u64> {
+    match cpu_scale(cluster) {
+        Some(scale) => scale.checked_mul(REAL_READ_MICROS),
+        None => u64::try_from(millionths(&Field::After("request").read(cluster)?)?).ok(),
+    }
+}
+
+/// Says which real load the `rate` stands for, if the cluster has a `cpu-scale`.
+pub(super) fn scale_note(rate: &str, all: &[Statement<'_>]) -> Option<String> {
+    let scale = cpu_scale(small_cluster(all)?).filter(|scale| *scale > 1)?;
+    let real_rate = millionths(rate).map_or_default(|millionths| {
+        let per_second = millionths as f64 / 1e6 * scale as f64;
+        format!(", so this stands for {} requests/s", with_commas(per_second.round() as u64))
+    });
+    Some(format!("CPUs are {scale} times slower than real ones{real_rate}."))
 }
 
 /// The slider for the rate of a `traffic` or `workload`.
 pub(super) fn load(rate: &ControlView, all: &[Statement<'_>]) -> ControlView {
     let rates = small_cluster(all).map_or(RATES.to_vec(), |cluster| {
+        let exact_step = SMALL_CLUSTER_STEP_MICROS / read_micros(cluster).unwrap_or(0).max(1_000);
+        // A step has one significant digit.
+        let unit = 10_u64.pow(exact_step.max(1).ilog10());
+        let round_step = ((exact_step + unit / 2) / unit * unit).max(1) as u32;
         let machines =
             Field::Count(&["machine"]).read(cluster).and_then(|count| count.parse::<u8>().ok());
-        let step = SMALL_CLUSTER_STEP * u32::from(machines.unwrap_or(1).div_ceil(4).max(1));
+        let step = round_step * u32::from(machines.unwrap_or(1).div_ceil(4).max(1));
         (1..=SMALL_CLUSTER_STOPS).map(|stop| stop * step).collect()
     });
     with_rates(rate.clone(), rates.iter().map(|rate| format!("{rate}/s")), "{} requests/s")

@@ -51,7 +51,7 @@ pub(super) fn menu(past: &Past, all: &[Statement<'_>], form: &[Section]) -> Sett
     {
         menu.choices.insert(1, Choice::new(TEMPLATES, &describe_templates(start)));
     }
-    let note = workload_cost::note(all, &menu.value);
+    let note = workload_cost::note(all, &menu.value).map(String::from);
     Setting { note, ..Setting::new(Widget::Menu, id, menu) }
 }
 

@@ -4,7 +4,7 @@
 //! several statements, and a scan visits every shard, so the same rate would overload it at once.
 //! The user would then see the overload and learn nothing about the workload.
 //!
-//! For example, choosing TPC-C at 50 requests a second also lowers the load to 10, and a note says
+//! For example, choosing TPC-C at 200 requests a second also lowers the load to 10, and a note says
 //! why. Choosing a light workload afterwards restores the declared rate.
 
 use super::sliders::{millionths, small_cluster};

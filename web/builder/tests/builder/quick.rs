@@ -79,8 +79,16 @@ fn a_heavy_workload_lowers_the_load_of_small_machines_and_says_so() {
 }
 
 #[test]
+fn the_load_slider_says_which_real_load_it_stands_for() {
+    let text = "sql 2 shards, cpu-scale 120x\nworkload ycsb-b, 200/s\n";
+    let expected =
+        "CPUs are 120 times slower than real ones, so this stands for 24,000 requests/s.";
+    assert_eq!(setting(&past(text), text, "Load").note.unwrap(), expected);
+}
+
+#[test]
 fn a_rate_between_two_stops_is_marked_between_them() {
-    let text = "sql 2 shards, request 10ms\nworkload bank, 50/s\n";
+    let text = "sql 2 shards, request 26ms\nworkload bank, 50/s\n";
     let load = setting(&past(text), text, "Load");
     assert_eq!(load.place_of_rate(65.0), Some(0.5));
     assert_eq!(load.place_of_rate(500.0), None);

@@ -1,6 +1,8 @@
 //! Checks that each trouble hurts the SQL and key-value presets, and that only its cure helps.
 
 use shardlab::LABS;
+use shardlab::labs::sql::view::statement_view::CompletionStatus;
+use shardlab::labs::sql::view::view_model::statements;
 use shardlab_base::Duration;
 use shardlab_builder::presets::{PRODUCTS, SYSTEMS};
 use shardlab_runtime::session::Session;
@@ -61,7 +63,7 @@ fn for_each_run(check: fn(&str, &mut Session)) {
         let preset = SYSTEMS.iter().chain(PRODUCTS).find(|preset| preset.id == *id).unwrap();
         shardlab_test_scale::par_map(&shardlab_test_scale::seeds(1, 1..=10), |seed| {
             let mut session = Session::open(LABS, &format!("seed {seed}\n{}", preset.scenario()));
-            assert_serves(&mut session, /* after_seconds */ 1, /* load */ 50);
+            assert_serves(&mut session, /* after_seconds */ 1, /* load */ 200);
             check(id, &mut session);
         });
     }
@@ -70,13 +72,13 @@ fn for_each_run(check: fn(&str, &mut Session)) {
 #[test]
 fn the_highest_load_saturates_until_machines_are_added() {
     for_each_run(|id, session| {
-        choose(session, "Load", "120");
+        choose(session, "Load", "480");
         assert_overloaded(session, /* after_seconds */ 3);
         let new_machines = if id == "citus" { 3 } else { 1 };
         for _ in 0..new_machines {
             add_machine(session);
         }
-        assert_serves(session, /* after_seconds */ 10, /* load */ 120);
+        assert_serves(session, /* after_seconds */ 10, /* load */ 480);
     });
 }
 
@@ -88,7 +90,7 @@ fn a_hot_key_hurts_despite_another_machine_until_it_is_cured() {
         add_machine(session);
         assert_overloaded(session, /* after_seconds */ 6);
         session.insert_statement(&offered_cure(session).unwrap().statement);
-        assert_serves(session, /* after_seconds */ 3, /* load */ 50);
+        assert_serves(session, /* after_seconds */ 3, /* load */ 200);
     });
 }
 
@@ -97,7 +99,7 @@ fn the_successor_of_the_busiest_machine_catches_up() {
     for_each_run(|id, session| {
         if ["sql", "shards"].contains(&id) {
             session.insert_statement("crash n1");
-            assert_serves(session, /* after_seconds */ 13, /* load */ 50);
+            assert_serves(session, /* after_seconds */ 13, /* load */ 200);
         }
     });
 }
@@ -125,4 +127,55 @@ fn a_machine_serves_one_request_per_request_time_and_the_rest_is_shed() {
         assert!((47..=50).contains(&service.per_second), "{service:?} in:\n{text}");
         assert!((145..=162).contains(&service.failed), "{service:?} in:\n{text}");
     }
+}
+
+/// The median time of a query that a user repeats while the preset's workload runs.
+fn median_time(session: &mut Session, query: &str) -> f64 {
+    let mut times = [0.0; 5].map(|_| run(session, query));
+    times.sort_by(f64::total_cmp);
+    times[2]
+}
+
+/// Runs a statement to its end, and returns its latency.
+fn run(session: &mut Session, sql: &str) -> f64 {
+    let latest = |session: &Session| statements(session, /* cluster */ 0).pop();
+    let previous = latest(session).map(|statement| statement.seq);
+    session.insert_statement(&format!("ann: run \"{sql}\""));
+    while latest(session).map(|statement| statement.seq) == previous {
+        session.advance(Duration::millis(100));
+    }
+    let outcome = latest(session).unwrap();
+    assert_eq!(outcome.status, CompletionStatus::Succeeded, "{sql}");
+    outcome.latency.0 as f64
+}
+
+#[test]
+fn the_sql_preset_rewards_good_designs() {
+    let preset = SYSTEMS.iter().find(|preset| preset.id == "sql").unwrap();
+    shardlab_test_scale::par_map(&shardlab_test_scale::seeds(1, 1..=10), |seed| {
+        let session = &mut Session::open(LABS, &format!("seed {seed}\n{}", preset.scenario()));
+        session.advance(Duration::seconds(2));
+
+        let by_email = "select id from accounts where email = 'user7@example.com'";
+        let scan = median_time(session, by_email);
+        run(session, "create index on accounts (email)");
+        let scatter = median_time(session, by_email);
+        assert!(2.0 * scatter <= scan, "seed {seed}: index {scatter}, scan {scan}");
+        let by_key = median_time(session, "select email from accounts where id = 7");
+        assert!(by_key < scatter, "seed {seed}: by key {by_key}, scatter {scatter}");
+
+        let [colocated, shipped] = [("near", "account"), ("far", "id")].map(|(table, key)| {
+            run(
+                session,
+                &format!("create table {table} (id int, account int) shard by hash ({key})"),
+            );
+            let rows = "select i, 20001 - i from generate_series(1, 20000) as i";
+            run(session, &format!("insert into {table} {rows}"));
+            let join =
+                format!("select sum(balance) from accounts a join {table} on account = a.id");
+            median_time(session, &join)
+        });
+        assert!(colocated < shipped, "seed {seed}: co-located {colocated}, shipped {shipped}");
+        eprintln!("XX {scan} {scatter} {by_key} {colocated} {shipped}");
+    });
 }

@@ -52,6 +52,8 @@ pub(crate) struct Options {
 enum Benchmark {
     /// Plans, events, allocations and instructions per simulated TPC-C transaction.
     Counts,
+    /// The CPU time of a simulated TPC-C transaction, against a real one in PostgreSQL.
+    TpccCpu,
     /// Lookups and queries on a million rows, against SQLite and DuckDB.
     Sql,
     /// Single-row INSERT and UPDATE, against SQLite.

@@ -1,6 +1,7 @@
 //! Compares the simulator with real servers. With `--nocapture`, prints the tables of
 //! `docs/accuracy.md`.
 
+mod cpu;
 mod etcd;
 mod mongodb;
 mod postgres;

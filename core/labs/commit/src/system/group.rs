@@ -101,6 +101,7 @@ impl RaftProcess<ReplicatedWal> for Process {
                 Effect::Send { to, message, .. } => ctx.send(to, Message::Raft(Rc::new(message))),
                 Effect::SetTimer { timer, after } => ctx.set_timer(Timer::Raft(timer), after),
                 Effect::CancelTimer(timer) => ctx.cancel_timer(Timer::Raft(timer)),
+                Effect::Notify(timer) => ctx.notify(Timer::Raft(timer)),
                 Effect::Persist(write) => ctx.persist(DiskWrite::Raft(Box::new(write))),
                 Effect::Fence => ctx.fence(),
                 Effect::Halt => ctx.halt(),

@@ -64,6 +64,7 @@ impl LeaderRouter {
             Effect::Send { to, message, .. } => self.send(to, message, ctx),
             Effect::SetTimer { timer, after } => ctx.set_timer(timer, after),
             Effect::CancelTimer(timer) => ctx.cancel_timer(timer),
+            Effect::Notify(timer) => ctx.notify(timer),
             Effect::Persist(write) => ctx.persist(write),
             Effect::Fence => ctx.fence(),
             Effect::Trace(event) => ctx.trace(event),

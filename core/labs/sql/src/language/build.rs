@@ -9,6 +9,7 @@ use crate::language::command::Command;
 use crate::language::dispatch::{command_report, command_reporter};
 use crate::language::keywords;
 use crate::system::config::{ClusterConfig, GatewayLink};
+use crate::system::cpu_costs::{ENTRY_COST, MESSAGE_COST};
 use crate::system::geography::{self, Geography, Placement};
 use crate::{Process, Spec};
 use alloc::collections::BTreeMap;
@@ -34,8 +35,6 @@ use shardlab_sharding::group_status::group_statuses;
 use shardlab_sharding::topology::FailureDomains;
 use shardlab_sim::{NodeCostChange, PowerState};
 
-/// The CPU time per message on every server, unless a `node` statement sets costs.
-const DEFAULT_MESSAGE_COST: Duration = Duration::micros(20);
 const CLIENTS_NODE: &str = "clients";
 
 /// The keywords and limits that the runtime needs to parse and document this lab's scenarios.
@@ -121,12 +120,12 @@ impl Spec {
     }
 
     /// Sets the CPU costs that no `node` statement has set. The simulator charges per message and
-    /// per entry of a message, which in this lab is a row.
+    /// per entry of a message, which is also the flat cost of a row.
     fn set_default_costs(&self, node: NodeId, builder: &mut Builder<'_, Process>) {
         let stated = builder.world().cpu_load(node);
-        let per_message = stated.is_none().then_some(DEFAULT_MESSAGE_COST);
+        let per_message = stated.is_none().then_some(MESSAGE_COST);
         let lacks_row_cost = stated.is_none_or(|load| load.per_entry == Duration::ZERO);
-        let per_entry = lacks_row_cost.then_some(self.time_per_row);
+        let per_entry = lacks_row_cost.then_some(self.time_per_row.unwrap_or(ENTRY_COST));
         builder.world().preset_costs(
             node,
             NodeCostChange { per_message, per_entry, ..NodeCostChange::default() },

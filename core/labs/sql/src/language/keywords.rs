@@ -108,7 +108,12 @@ pub const OPTIONS: &[KeywordDoc] = &[
         "memory per storage node for rows and their 8-byte IDs, beyond which reads use the disk",
         "memory 100kB"
     ),
-    keyword_doc!("row", "processing time per row", "row 1us"),
+    keyword_doc!(
+        "cpu-scale",
+        "how many times slower than PostgreSQL the machines serve requests; set-up is not slowed",
+        "cpu-scale 100x"
+    ),
+    keyword_doc!("row", "flat CPU time per row, in place of the measured costs", "row 1us"),
     sharding::REQUEST_COST,
     sharding::PREFERRED_LEADERS,
     keyword_doc!("timeout", "statement timeout", "timeout 1s"),

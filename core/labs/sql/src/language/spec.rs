@@ -18,6 +18,7 @@ pub const MAX_REPLICAS: u32 = 7;
 pub const MAX_GATEWAYS: u32 = 64;
 pub const MAX_MACHINES: u32 = 192;
 const MAX_MEMORY_BYTES: u64 = 1 << 40;
+const MAX_CPU_SCALE: u32 = 10_000;
 const MAX_LOG_BYTES: u64 = 1 << 30;
 
 /// The staleness bound of the follower reads that `hedge` implies.
@@ -45,10 +46,12 @@ pub struct Spec {
     pub gateways: u32,
     pub caches: u32,
     pub workers: u32,
-    /// The CPU time that a node needs to process one row.
-    pub time_per_row: Duration,
-    /// The CPU time of each read or write on the storage node that answers it.
-    pub time_per_request: Duration,
+    /// How many times slower than a real server the nodes process requests (see `cpu_costs`).
+    pub cpu_scale: Option<u32>,
+    /// A flat CPU time for every row that a node processes.
+    pub time_per_row: Option<Duration>,
+    /// A flat CPU time for each read or write on the storage node that answers it.
+    pub time_per_request: Option<Duration>,
     /// Whether the first replica of each group leads it whenever it can.
     pub has_preferred_leaders: bool,
     /// The bytes of rows that each storage node holds in memory; `None` is unlimited.
@@ -91,8 +94,9 @@ impl Default for Spec {
             gateways: 1,
             caches: 0,
             workers: 0,
-            time_per_row: Duration::micros(1),
-            time_per_request: Duration::ZERO,
+            cpu_scale: None,
+            time_per_row: None,
+            time_per_request: None,
             has_preferred_leaders: false,
             timeout: None,
             memory: None,
@@ -125,6 +129,10 @@ impl Spec {
     #[must_use]
     pub fn machines(&self) -> u32 {
         self.machines.unwrap_or(self.groups() * self.replicas)
+    }
+
+    pub(crate) fn has_flat_costs(&self) -> bool {
+        self.time_per_row.is_some() || self.time_per_request.is_some()
     }
 
     pub(crate) fn options_for_parts(&self) -> ClusterOptions {
@@ -191,6 +199,12 @@ impl Spec {
         if self.follow_the_sun.is_some() && self.placement == Placement::Pinned {
             return Err("pinned shards cannot follow the sun; use `placement regional`".into());
         }
+        if self.cpu_scale.is_some() && self.has_flat_costs() {
+            return Err(
+                "`cpu-scale` sets the costs of requests and rows; remove `request` and `row`"
+                    .into(),
+            );
+        }
         if self.groups() > self.shards {
             return Err(format!("{0} groups need at least {0} shards", self.groups()));
         }
@@ -207,12 +221,14 @@ impl Spec {
         if matches!(reader.peek_text(), "election" | "heartbeat") {
             self.timing.parse_option(reader)?;
         } else if reader.accept("row") {
-            self.time_per_row = reader.duration("a processing time per row")?;
-            if self.time_per_row > Duration::seconds(1) {
+            self.time_per_row = Some(reader.duration("a processing time per row")?);
+            if self.time_per_row > Some(Duration::seconds(1)) {
                 return reader.expected("a processing time of at most 1s per row");
             }
         } else if reader.accept("request") {
-            self.time_per_request = shardlab_sharding::request_cost::parse(reader)?;
+            self.time_per_request = Some(shardlab_sharding::request_cost::parse(reader)?);
+        } else if reader.accept("cpu-scale") {
+            self.cpu_scale = Some(parse_cpu_scale(reader)?);
         } else if reader.accept("preferred-leaders") {
             self.has_preferred_leaders = true;
         } else if reader.accept("memory") {
@@ -283,6 +299,16 @@ impl Spec {
             Ok(())
         }
     }
+}
+
+/// Parses a factor such as `100x`.
+fn parse_cpu_scale(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
+    let factor = reader.peek_text().strip_suffix('x').and_then(|digits| digits.parse().ok());
+    let Some(factor @ 1..=MAX_CPU_SCALE) = factor else {
+        return reader.expected_next(&format!("a factor from `1x` to `{MAX_CPU_SCALE}x`"));
+    };
+    reader.next_token();
+    Ok(factor)
 }
 
 /// Parses a delay (`10ms`) or a percentile (`p95`).

@@ -92,6 +92,13 @@ impl ClusterConfig {
             .unwrap_or_else(|| Duration::seconds(1).max(self.round_trips(TIMEOUT_ROUND_TRIPS)))
     }
 
+    /// The timeout of a scripted statement, which may scan or load a whole table. On slowed CPUs, it
+    /// gets as long as a tenth of a second of real work would take.
+    pub(crate) fn script_timeout(&self) -> Duration {
+        let scale = self.spec.cpu_scale.filter(|_| self.spec.timeout.is_none()).unwrap_or(0);
+        self.statement_timeout().max(Duration::millis(100 * u64::from(scale)))
+    }
+
     /// The shortest time for which a sender waits for an answer before it sends a request again.
     /// Unless the network is too slow for that, a statement gets at least four attempts.
     pub(crate) fn retransmit_timeout(&self) -> Duration {

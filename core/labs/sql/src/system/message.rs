@@ -84,13 +84,8 @@ pub enum Message {
     /// Asks a gateway for a heartbeat that covers the transactions up to this timestamp.
     ReportNow(Timestamp),
 
-    /// A node's message to itself, which is charged the CPU time for processing rows.
+    /// A node's message to itself, whose entries make the simulator charge a slice of CPU time.
     Work {
-        id: u64,
-        rows: u64,
-    },
-    /// Like `Work`, for a slice of the fixed cost of a request.
-    RequestWork {
         id: u64,
         entries: u64,
     },
@@ -101,8 +96,8 @@ tagged!(Message {
     3 Ping(payload), 4 Pong { epoch, running, ping_sent_at }, 5 Shard(group, call), 6 ShardReply(payload),
     7 NotLeader { id, leader }, 8 NotServed { id, holder }, 9 Cancel(payload),
     10 Abandoned(payload), 11 Metadata(payload), 12 MetadataReplies(payload),
-    13 ReportNow(payload), 14 Work { id, rows }, 15 Deploy(payload), 16 Part(part, payload),
-    17 RequestWork { id, entries }, 18 Segment { is_result },
+    13 ReportNow(payload), 14 Work { id, entries }, 15 Deploy(payload), 16 Part(part, payload),
+    18 Segment { is_result },
 });
 
 /// One SQL statement on a connection to a gateway.
@@ -122,6 +117,8 @@ pub struct StatementRequest {
     /// The statement is a part's or the cluster's own work, such as the switch of a hot key. It may be
     /// what ends an overload, so it does not queue behind the clients.
     pub is_background: bool,
+    /// See `Work::is_setup`.
+    pub is_setup: bool,
     /// The statement is a health check; see `PartContext::probe`.
     pub is_probe: Unhashed<bool>,
     /// The connection pool and throttle that the gateway must apply to the statement, if any.
@@ -180,6 +177,8 @@ pub struct ShardCall {
     /// The call belongs to a client's transaction that holds no locks yet. An overloaded node serves
     /// such calls last, and drops those that have waited for too long.
     pub is_new_work: bool,
+    /// See `Work::is_setup`.
+    pub is_setup: bool,
 }
 
 impl ShardCall {
@@ -347,7 +346,7 @@ impl Message {
             }
             Self::Shard(_, call) => call.size.bytes,
             Self::ShardReply(reply) => reply.size.bytes,
-            Self::Work { .. } | Self::RequestWork { .. } => 0,
+            Self::Work { .. } => 0,
             Self::Part(_, payload) => HEADER_BYTES + payload.bytes(),
             _ => HEADER_BYTES + ITEM_BYTES * self.entry_count(),
         }
@@ -364,8 +363,7 @@ impl Message {
             }
             Self::MetadataReplies(batch) => batch.calls.len() as u64,
             Self::Abandoned(txns) => txns.len() as u64,
-            Self::Work { rows, .. } => *rows,
-            Self::RequestWork { entries, .. } => *entries,
+            Self::Work { entries, .. } => *entries,
             _ => 0,
         }
     }
@@ -391,8 +389,7 @@ impl Message {
             Self::Metadata(_) | Self::ReportNow(_) => "metadata",
             // Whatever the request, its reply carries the oracle's timestamp, `MetadataReply::now`.
             Self::MetadataReplies(_) => "timestamp",
-            Self::Work { .. } => "scan",
-            Self::RequestWork { .. } => "processing",
+            Self::Work { .. } => "processing",
         }
     }
 
@@ -422,7 +419,6 @@ impl Message {
             | Self::Ping(_)
             | Self::Pong { .. }
             | Self::Cancel(_)
-            | Self::RequestWork { .. }
             | Self::Work { .. } => MessageClass::Heartbeat,
         }
     }

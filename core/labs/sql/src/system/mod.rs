@@ -7,6 +7,7 @@ pub mod bugs;
 pub mod clients;
 pub mod config;
 pub mod cost;
+pub mod cpu_costs;
 pub mod event;
 pub mod gateway;
 pub mod geography;

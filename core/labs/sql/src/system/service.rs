@@ -361,6 +361,7 @@ mod tests {
                 size: ShardRequest::Prepare.size(),
                 time_limit: None,
                 is_new_work: false,
+                is_setup: false,
             });
             let applied = AppliedCall { call, response, effects: Effects::default() };
             SqlService::output_trigger(&LogOutput::Shard(Rc::new(applied)))

@@ -167,8 +167,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             format!("resolve {}", pluralize(txns.len(), "abandoned transaction"))
         }
         Message::ReportNow(_) => "report open transactions".into(),
-        Message::RequestWork { .. } => "process a request".into(),
-        Message::Work { rows, .. } => format!("process {}", pluralize(*rows, "row")),
+        Message::Work { .. } => "process a request".into(),
         Message::Part(_, payload) => payload.describe(),
         Message::Deploy(parts) => format!("run {}", pluralize(parts.len(), "part")),
         Message::Cancel(_) => "cancel hedged read".into(),

@@ -48,7 +48,7 @@ fn loads<'a>(scenario: &'a Scenario, cluster: &str) -> Vec<Load<'a>> {
 /// The CPU times that the scenario sets to something other than their defaults.
 fn changed_costs(scenario: &Scenario) -> Vec<Duration> {
     let specs = scenario.clusters.iter().filter_map(|cluster| cluster.lab_spec.get::<Process>());
-    let mut costs: Vec<Duration> = specs.map(|spec: &Spec| spec.time_per_row).collect();
+    let mut costs: Vec<Duration> = specs.filter_map(|spec: &Spec| spec.time_per_row).collect();
     for statement in &scenario.statements {
         if let Command::SetNodeCosts(_, change) = &statement.command {
             costs.extend(change.per_message.into_iter().chain(change.per_entry));

@@ -113,6 +113,7 @@ fn erase_effect<L: Lab>(effect: Effect<L>) -> Effect<Process> {
             Effect::SetTimer { timer: Timer::new::<L>(timer), after }
         }
         Effect::CancelTimer(timer) => Effect::CancelTimer(Timer::new::<L>(timer)),
+        Effect::Notify(timer) => Effect::Notify(Timer::new::<L>(timer)),
         Effect::ReadDisk { timer, bytes } => {
             Effect::ReadDisk { timer: Timer::new::<L>(timer), bytes }
         }

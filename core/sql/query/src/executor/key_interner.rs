@@ -38,6 +38,17 @@ pub struct Interned {
 }
 
 impl KeyInterner {
+    /// An empty set with room for `count` keys of `width` values.
+    #[must_use]
+    pub fn with_capacity(count: usize, width: usize) -> Self {
+        Self {
+            width,
+            values: Vec::with_capacity(count * width),
+            hashes: Vec::with_capacity(count),
+            slots: vec![0; (2 * count).next_power_of_two().max(MIN_SLOTS)],
+        }
+    }
+
     #[must_use]
     pub fn len(&self) -> usize {
         self.hashes.len()

@@ -532,7 +532,14 @@ impl<'r> Executor<'r> {
         self.execute_for_columns(input, ColumnMask::NONE.with_exprs(exprs), &mut |row| {
             projected.clear();
             for expr in exprs {
-                projected.push(self.evaluate(expr, row.values)?);
+                // Most outputs are plain columns, which are not worth a call.
+                if let Expr::Column(ColumnSlot::Local(position)) = expr
+                    && let Some(value) = row.values.get(*position)
+                {
+                    projected.push(value.clone());
+                } else {
+                    projected.push(self.evaluate(expr, row.values)?);
+                }
             }
             sink(RowRef::transient(&projected))
         })

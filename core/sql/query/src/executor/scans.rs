@@ -7,6 +7,7 @@
 
 use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, ResourceMeter, SubPlan};
 use crate::optimizer::has_volatile_call;
+use crate::plan::Expr;
 use crate::storage::AccessPath;
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Dialect, Value};
@@ -104,6 +105,9 @@ impl PhysicalPlan {
 fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: PlanVisitor<'_>) {
     for expr in exprs {
         visit(PlanPart::Expr(expr));
+        if matches!(expr, Expr::Column(_) | Expr::Literal(_)) {
+            continue;
+        }
         if let Some(subquery) = expr.subquery() {
             visit_subquery(subquery, visit);
         }

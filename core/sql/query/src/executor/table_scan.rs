@@ -69,7 +69,10 @@ impl Executor<'_> {
         let evaluate_all = |exprs: &[PhysicalExpr]| -> SqlResult<SmallVec<Value, 4>> {
             exprs.iter().map(|expr| self.evaluate(expr, &[])).collect()
         };
-        let mut seen_prefixes = KeyInterner::default();
+        let mut seen_prefixes = match ranges {
+            [first, _, ..] => KeyInterner::with_capacity(ranges.len(), first.prefix.len()),
+            _ => KeyInterner::default(),
+        };
         for range in ranges {
             let prefix = evaluate_all(&range.prefix)?;
             // Each bound has one value, or none if that end is unbounded.

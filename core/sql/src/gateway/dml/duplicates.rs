@@ -15,7 +15,7 @@ use crate::shard::ProbedRow;
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
-use shardlab_sql_query::catalog::Index;
+use shardlab_sql_query::catalog::{Index, Key};
 use shardlab_sql_query::executor::{Interned, KeyInterner};
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_syntax::statement::ConflictResolution;
@@ -23,7 +23,7 @@ use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
 
 /// The row's key in a unique index. `None` if the key contains a NULL, because such a key equals no
 /// other and cannot conflict.
-pub(super) fn unique_key(index: &Index, row: &Row) -> Option<Vec<Value>> {
+pub(super) fn unique_key(index: &Index, row: &Row) -> Option<Key> {
     let key = index.key(row);
     if key.iter().any(Value::is_null) { None } else { Some(key) }
 }
@@ -32,7 +32,7 @@ pub(super) fn unique_key(index: &Index, row: &Row) -> Option<Vec<Value>> {
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct IndexedKey {
     pub(super) index: usize,
-    pub(super) key: Vec<Value>,
+    pub(super) key: Key,
 }
 
 /// The keys that the accepted new rows of a statement have in one unique index.

@@ -189,7 +189,7 @@ impl WriteExecution {
                 let shard = gateway.shard_of(&self.table, &entry.row);
                 keys.entry(Probe { shard, ..*probe })
                     .or_default()
-                    .push(index.key(&entry.row).into());
+                    .push(index.key(&entry.row)[..].into());
             }
         }
         let request = |(Probe { shard, index_position: index }, keys)| {

@@ -396,7 +396,7 @@ impl WriteExecution {
                 if self.modifies_conflicting_rows() { None } else { index.backing_table.as_ref() };
             let mut keys_by_shard: Vec<Vec<Row>> = vec![Vec::new(); gateway.settings.shards];
             for row in &self.changes.inserted {
-                let key: Row = index.key(row).into();
+                let key: Row = index.key(row)[..].into();
                 // NULL keys never conflict.
                 if key.iter().any(Value::is_null) {
                     continue;

@@ -41,7 +41,7 @@ pub(crate) struct KeyCheck {
 
 impl KeyCheck {
     fn of_unique_key(table: &Rc<Table>, index_position: usize, rows: &[Row]) -> Self {
-        let keys = rows.iter().map(|row| Row::from(table.indexes[index_position].key(row)));
+        let keys = rows.iter().map(|row| Row::from(&table.indexes[index_position].key(row)[..]));
         let keys = keys.filter(|key| !key.iter().any(Value::is_null)).collect();
         Self { table: Rc::clone(table), index_position, keys, if_missing: None, requests: 0..0 }
     }

@@ -134,13 +134,17 @@ impl Decimal {
     /// Approximates PostgreSQL's storage size: a 3-byte header plus two bytes per four digits.
     #[must_use]
     pub fn size_bytes(&self) -> u64 {
-        let count = match self {
+        3 + 2 * u64::from(self.digit_count().div_ceil(4))
+    }
+
+    /// The number of decimal digits in the mantissa. Zero has none.
+    fn digit_count(&self) -> u32 {
+        match self {
             Self::Short { mantissa, .. } => {
                 mantissa.unsigned_abs().checked_ilog10().map_or(0, |exponent| exponent + 1)
             }
             Self::Long(long) => digits::digit_count(&long.digits) as u32,
-        };
-        3 + 2 * u64::from(count.div_ceil(4))
+        }
     }
 
     /// The size that counts toward the limit on an array or document. The zeros after the point

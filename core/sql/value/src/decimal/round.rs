@@ -40,7 +40,7 @@ impl Decimal {
         }
         // With one digit more than the mantissa has, the quotient is already 0 and the remainder is
         // below half the divisor. A larger divisor would round the same way, so cap it there.
-        let length = digits::digit_count(&self.digits()) as i64;
+        let length = i64::from(self.digit_count());
         let divisor = digits::mul_pow10(&[1], dropped_digits.min(length + 1) as usize);
         let Division { mut quotient, remainder } = digits::div_rem(&self.digits(), &divisor);
         let round_away_from_zero = match mode {
@@ -65,7 +65,7 @@ impl Decimal {
     /// Coerces to `NUMERIC(precision, scale)`.
     pub fn fit_precision(&self, precision: u16, scale: i16) -> SqlResult<Self> {
         let rounded = self.rounded(scale.into(), RoundingMode::Nearest)?;
-        let integer_digits = digits::digit_count(&rounded.digits()) as i64 - rounded.scale() as i64;
+        let integer_digits = i64::from(rounded.digit_count()) - rounded.scale() as i64;
         let max_integer_digits = i64::from(precision) - i64::from(scale);
         if !rounded.is_zero() && integer_digits > max_integer_digits {
             let message = format!(

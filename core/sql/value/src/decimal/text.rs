@@ -14,9 +14,16 @@ use core::fmt;
 impl fmt::Display for Decimal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scale = self.scale();
+        let sign = if self.is_negative() { "-" } else { "" };
+        if let Self::Short { mantissa, .. } = self
+            && let Some(unit) = 10_u64.checked_pow(scale as u32)
+        {
+            let magnitude = mantissa.unsigned_abs();
+            write!(out, "{sign}{}", magnitude / unit)?;
+            return if scale > 0 { write!(out, ".{:0scale$}", magnitude % unit) } else { Ok(()) };
+        }
         let digits = digits::to_text(&self.digits());
         let (integer_part, fraction) = digits.split_at(digits.len().saturating_sub(scale));
-        let sign = if self.is_negative() { "-" } else { "" };
         write!(out, "{sign}{}", if integer_part.is_empty() { "0" } else { integer_part })?;
         if scale > 0 { write!(out, ".{fraction:0>scale$}") } else { Ok(()) }
     }
@@ -68,6 +75,13 @@ impl Decimal {
             }
         };
         let scale = fraction.len() as i64 - i64::from(exponent);
+        // Up to 18 digits fit in a machine integer.
+        if exponent == 0 && integer_part.len() + fraction.len() <= 18 {
+            let digits = integer_part.bytes().chain(fraction.bytes());
+            let magnitude = digits.fold(0, |number, digit| number * 10 + i64::from(digit - b'0'));
+            let mantissa = if negative { -magnitude } else { magnitude };
+            return Ok(Some(Self::Short { mantissa, scale: scale as u16 }));
+        }
         let all_digits = format!("{integer_part}{fraction}");
         let significant_digits = all_digits.trim_start_matches('0');
         let is_zero = significant_digits.is_empty();

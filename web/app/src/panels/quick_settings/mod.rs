@@ -101,7 +101,7 @@ fn setting_row(player: Player, form: Form, setting: Memo<Setting>) -> AnyView {
                 <small hidden=move || !setting.read().reruns>" reruns from the start"</small>
             </label>
             {input}
-            <p class="quick-note" role="status">{move || setting.read().note}</p>
+            <p class="quick-note" role="status">{move || setting.read().note.clone()}</p>
         </div>
         {move || form.feedback_view(section.get(), origin)}
     }

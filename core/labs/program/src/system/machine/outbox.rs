@@ -70,6 +70,7 @@ impl Outbox {
                 Effect::Send { to, message, .. } => ctx.send(to, Message::Raft(Rc::new(message))),
                 Effect::SetTimer { timer, after } => ctx.set_timer(Timer::Raft(timer), after),
                 Effect::CancelTimer(timer) => ctx.cancel_timer(Timer::Raft(timer)),
+                Effect::Notify(timer) => ctx.notify(Timer::Raft(timer)),
                 Effect::Persist(write) => persist(changes.take(), Some(write), ctx),
                 // Behind the fence, the program's write could be overtaken by one of a later step.
                 Effect::Fence => {

@@ -396,6 +396,8 @@ impl Checkers {
         let is_workload =
             is_flush || migrated_column.is_some() || ClientId::serves_workload(&txn.client);
         let writer = if is_workload { Writer::Workload } else { Writer::Other(&txn.client) };
+        let writes_for_requests =
+            !effects.changes.is_empty() && self.writes_for_requests(&txn.client);
         for change in
             effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
         {
@@ -404,7 +406,7 @@ impl Checkers {
             self.workload.on_write(meta.seq, meta.at, &change.table, writer);
             if let Some(source) = &migrated_column {
                 self.audit_scopes.on_backfill(change, source, &self.commits.history.current);
-            } else if self.writes_for_requests(&txn.client) {
+            } else if writes_for_requests {
                 self.has_request_changed_rows |= is_workload;
                 self.workload.on_traffic_write();
                 self.audit_scopes.on_traffic_write(change, &self.commits.history.current);

@@ -22,15 +22,14 @@ use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
-use alloc::vec;
 use alloc::vec::Vec;
 use core::num::NonZeroU64;
 use core::ops::Range;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::Value;
-use shardlab_sql::catalog::{Index, Table};
+use shardlab_sql::catalog::{Index, Key, Table};
 use shardlab_sql::parse::statement::IndexScope;
-use shardlab_sql::shard::{Change, RowOverwrite};
+use shardlab_sql::shard::{Change, KeyValues, RowOverwrite};
 use shardlab_sql::table_version::TableId;
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
@@ -131,7 +130,7 @@ pub(super) struct LatestRow<'a> {
 /// The snapshots from `start` up to, but excluding, `end`, in which a row had this key.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 struct Lifetime {
-    key: Vec<Value>,
+    key: KeyValues,
     start: Timestamp,
     end: Timestamp,
 }
@@ -208,14 +207,13 @@ impl TableVersions {
     /// Changes the page of `chain`, which exists only while it has heads.
     fn update_page<T>(&mut self, chain: ChainId, update: impl FnOnce(&mut Page) -> T) -> T {
         let number = chain.row_id / PAGE_ROWS;
-        // The tree gives up its reference, so that the page is copied only if a clone shares it.
-        let taken = self.pages.put((number, Rc::default()));
-        let mut page = taken.map_or_default(|(_, page)| page);
-        let result = update(Rc::make_mut(&mut page));
+        let mut new_page = Page::default();
+        let page = self.pages.get_mut(&number).map_or(&mut new_page, Rc::make_mut);
+        let result = update(page);
         if page.heads.is_empty() {
             self.pages.delete(&number);
-        } else {
-            self.pages.put((number, page));
+        } else if !new_page.heads.is_empty() {
+            self.pages.put((number, Rc::new(new_page)));
         }
         result
     }
@@ -410,7 +408,9 @@ impl TableVersions {
 
     /// Checks that no retained snapshot below `limit` has a row on two shards or a duplicate key.
     pub(super) fn check_unique(&self, limit: Timestamp) -> Check {
-        self.check_key("row ID", Timestamp::ZERO..limit, |row| vec![row[row.len() - 1].clone()])?;
+        self.check_key("row ID", Timestamp::ZERO..limit, |row| {
+            [row[row.len() - 1].clone()].into()
+        })?;
         self.check_indexes(limit, |scope| scope != IndexScope::GlobalAsync)
     }
 
@@ -437,7 +437,7 @@ impl TableVersions {
         &self,
         name: &str,
         snapshots: Range<Timestamp>,
-        key: impl Fn(&Row) -> Vec<Value>,
+        key: impl Fn(&Row) -> Key,
     ) -> Check {
         let mut lifetimes = Vec::new();
         for (_, head) in self.heads().filter(|(chain, _)| self.is_original(chain.shard)) {
@@ -448,7 +448,7 @@ impl TableVersions {
                     && let Some(key) = version.row.as_ref().map(&key)
                     && !key.iter().any(Value::is_null)
                 {
-                    lifetimes.push(Lifetime { key, start, end });
+                    lifetimes.push(Lifetime { key: KeyValues::new(key.iter()), start, end });
                 }
                 end = version.timestamp;
             }
@@ -456,7 +456,12 @@ impl TableVersions {
         lifetimes.sort_unstable();
         for (earlier, later) in lifetimes.iter().zip(lifetimes.iter().skip(1)) {
             if earlier.key == later.key && later.start < earlier.end {
-                return Err(describe_duplicate(&self.table, name, &earlier.key, later.start));
+                return Err(describe_duplicate(
+                    &self.table,
+                    name,
+                    &earlier.key.to_vec(),
+                    later.start,
+                ));
             }
         }
         Ok(())

@@ -101,10 +101,13 @@ impl Clients {
         }
         // A result can make a part send a statement, which can in turn fail at once.
         self.run_parts(ctx);
-        while let Some(Completion { client, outcome }) = self.pool.take_completed() {
+        while let Some(Completion { client, outcome, latency }) = self.pool.take_completed() {
             self.parts.on_completed(&client, || outcome.to_sql_result());
             match client {
-                ClientId::Scripted(name) => self.on_scripted_result(&name, outcome, ctx),
+                ClientId::Scripted(name) => {
+                    let outcome = StatementOutcome { latency, ..Rc::unwrap_or_clone(outcome) };
+                    self.on_scripted_result(&name, outcome, ctx);
+                }
                 _ if client == CATALOG_SESSION => self.release_ddl(ctx),
                 _ => self.on_call_result(&client, &outcome, ctx),
             }

@@ -64,7 +64,9 @@ pub(super) struct Pool {
 #[derive(Clone, Debug)]
 pub(super) struct Completion {
     pub(super) client: ClientId,
-    pub(super) outcome: StatementOutcome,
+    pub(super) outcome: Rc<StatementOutcome>,
+    /// As the client has measured it, whereas the outcome has the gateway's measurement.
+    pub(super) latency: Duration,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -108,6 +110,7 @@ struct PendingStatement {
     is_timed: bool,
     /// The statement begins a client's transaction, and so queues behind the others that do.
     is_new_work: bool,
+    is_setup: bool,
     refusal: Option<SqlError>,
 }
 
@@ -201,8 +204,16 @@ impl Pool {
             sent_at: None,
             is_timed: false,
             is_new_work: false,
+            is_setup: *client == ClientId::Workload(ADMIN_CLIENT),
             refusal: None,
         });
+    }
+
+    /// Marks the client's enqueued statement as part of the scenario's set-up.
+    pub(super) fn mark_as_setup(&mut self, client: &ClientId) {
+        if let Some(Session { statement: Some(statement), .. }) = self.sessions.get_mut(client) {
+            statement.is_setup = true;
+        }
     }
 
     /// Makes the gateway answer the client's enqueued statement with `error`.
@@ -321,6 +332,7 @@ impl Pool {
             text: statement.text.clone(),
             is_scripted,
             is_background,
+            is_setup: statement.is_setup,
             is_probe: Unhashed(client.probed_gateway().is_some()),
             refusal: Unhashed(statement.refusal.clone()),
         };
@@ -337,7 +349,11 @@ impl Pool {
         let Some(statement) = session.statement.take() else { return };
         let outcome = StatementOutcome::new(session.name.clone(), statement.text, result);
         let outcome = StatementOutcome { latency: now.since(statement.submitted_at), ..outcome };
-        self.completed.push_back(Completion { client: client.clone(), outcome });
+        self.completed.push_back(Completion {
+            client: client.clone(),
+            latency: outcome.latency,
+            outcome: Rc::new(outcome),
+        });
     }
 
     pub(super) fn on_result(
@@ -359,8 +375,7 @@ impl Pool {
         connection.in_block = outcome.in_block;
         self.gateways[connection.gateway].last_heard = now;
         let latency = now.since(statement.submitted_at);
-        let outcome = StatementOutcome { latency, ..Rc::unwrap_or_clone(outcome) };
-        self.completed.push_back(Completion { client: client.clone(), outcome });
+        self.completed.push_back(Completion { client: client.clone(), outcome, latency });
     }
 
     pub(super) fn on_segment(&mut self, from: NodeId, now: Time) {

@@ -16,6 +16,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 use shardlab_sql::Dialect;
+use shardlab_sql::parse::statement::Statement;
 use shardlab_sql::parse::{ParsedStatement, parse};
 
 /// A scripted client. It runs one statement at a time, and an error skips the rest of that `run`.
@@ -31,6 +32,8 @@ struct QueuedStatement {
     text: Rc<str>,
     place: PlaceInRun,
     effect: BlockEffect,
+    /// The statement was issued at time zero, and is no query.
+    is_setup: bool,
 }
 
 /// Where a statement stands in its `run` command.
@@ -68,6 +71,8 @@ impl Clients {
                 text: text.unwrap_or_default().into(),
                 place,
                 effect: BlockEffect::of(statement),
+                is_setup: ctx.now == Time::ZERO
+                    && !matches!(statement, Statement::Query(_) | Statement::Explain(..)),
             });
         }
         self.start_next(&command.client, ctx);
@@ -100,6 +105,9 @@ impl Clients {
         };
         ctx.trace(SqlEvent::Started { client: Rc::clone(name), text: Rc::clone(&next.text) });
         self.pool.enqueue(&client, Rc::clone(&next.text), submitted_at);
+        if next.is_setup {
+            self.pool.mark_as_setup(&client);
+        }
         let refusal = if self.pool.in_block(&client) {
             // Only the gateway can fail a statement of an open block, since that aborts the block.
             if let Err(error) = self.parts.check_schema_change(&client, &next.text) {

@@ -240,6 +240,7 @@ impl Gateway {
             // The user sees a new shard in the history, like a statement of their own.
             is_scripted: text == ADD_SHARD,
             is_background: true,
+            is_setup: false,
             is_probe: Unhashed(false),
         };
         if let Ok(job) = self.new_job(&request) {

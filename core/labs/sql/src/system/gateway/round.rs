@@ -29,6 +29,7 @@ use shardlab_sql::gateway::{Responses, Round, RoutedRequest};
 use shardlab_sql::metadata::{MetadataReply, MetadataResponse};
 use shardlab_sql::shard::{ShardRequest, ShardResponse};
 use shardlab_sql::txn::TxnId;
+use smallvec::SmallVec;
 
 /// Added to the delay with each further rejection of a request.
 const REDIRECT_BACKOFF: Duration = Duration::millis(2);
@@ -80,7 +81,7 @@ pub(crate) struct RequestSlot {
     /// Whether the second replica answered first; `None` if the read was not hedged.
     pub(super) hedge_won: Option<bool>,
     /// Every copy of the request that was sent.
-    pub(crate) sent_to: Vec<Replica>,
+    pub(crate) sent_to: SmallVec<Replica, 2>,
     /// `None` once the slot is answered or skipped.
     next: Option<NextAttempt>,
     /// The latest copy that went to a replica which was expected to answer it.
@@ -245,13 +246,14 @@ pub(super) struct RoundTerms {
     pub(super) deadline: Option<Time>,
     /// See [`ShardCall::is_new_work`].
     pub(super) is_new_work: bool,
+    pub(super) is_setup: bool,
 }
 
 impl PendingRound {
     /// Sends a round, except for its requests to `skipped` shards. `stages` has the plan stage of
     /// each request, if the round belongs to a query.
     pub(super) fn start(
-        RoundTerms { id, deadline, is_new_work }: RoundTerms,
+        RoundTerms { id, deadline, is_new_work, is_setup }: RoundTerms,
         round: Round,
         stages: &[usize],
         skipped: &[Peer],
@@ -268,6 +270,7 @@ impl PendingRound {
                 size: request.size(),
                 time_limit: deadline.map(|deadline| deadline.since(ctx.now)),
                 is_new_work,
+                is_setup,
                 request,
             });
             let attempt = if call.is_stale_read() { Attempt::Nearest } else { Attempt::Leader };
@@ -279,7 +282,7 @@ impl PendingRound {
                 reply: None,
                 latency: None,
                 hedge_won: None,
-                sent_to: Vec::new(),
+                sent_to: SmallVec::new(),
                 next: None,
                 awaited_copy: None,
                 was_broadcast: false,

@@ -18,6 +18,7 @@ use super::round::{LOCK_WAIT_PERCENT, PendingRound, RoundTerms};
 use super::router::Router;
 use crate::system::bugs::Bug;
 use crate::system::cost::StatementCost;
+use crate::system::cpu_costs::Work;
 use crate::system::event::{HedgeStats, HedgedRead, Peer, StatementOutcome, StatementResult};
 use crate::system::machine::ProcessContext;
 use crate::system::message::{CallId, StatementRequest};
@@ -70,6 +71,10 @@ impl Origin {
     /// The SQL statement that the task runs, if it runs one.
     pub(super) fn statement(&self) -> Option<&StatementRequest> {
         if let Self::Client(request) | Self::Duty(request) = self { Some(request) } else { None }
+    }
+
+    fn is_setup(&self) -> bool {
+        self.statement().is_some_and(|request| request.is_setup)
     }
 
     fn scripted(&self) -> Option<&StatementRequest> {
@@ -168,13 +173,19 @@ impl Task {
 
 impl Gateway {
     pub(super) fn start_task(&mut self, job: Job, origin: Origin, ctx: &mut ProcessContext<'_>) {
+        let is_scripted = origin.scripted().is_some();
+        let timeout = if is_scripted {
+            self.config.script_timeout()
+        } else {
+            self.config.statement_timeout()
+        };
         let task = Task {
             id: CallId { task: self.next_task_id(), ..CallId::default() },
             job,
             origin,
             state: State::Sleeping,
             started_at: ctx.now,
-            deadline: ctx.now + self.config.statement_timeout(),
+            deadline: ctx.now + timeout,
             sleeps: 0,
             blockers: None,
             is_blocked: false,
@@ -200,13 +211,18 @@ impl Gateway {
         round: Option<PendingRound>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let mut received_rows: u64 = 0;
+        // The first step of a statement pays for the message that has brought it.
+        let is_first_step = task.id.round == 0 && task.sleeps == 0;
+        let messages = u64::from(is_first_step && matches!(task.origin, Origin::Client(_)));
+        let mut work = Work { messages, is_setup: task.origin.is_setup(), ..Work::default() };
         if let Some(round) = &round {
             task.record_round(round, ctx.now);
             task.is_blocked &= !round.ends_lock_wait();
             admission::report_served(&task.origin, round, ctx);
-            let replies = round.slots.iter().flat_map(|slot| &slot.reply);
-            received_rows = replies.map(|reply| reply.size.rows).sum();
+            for reply in round.slots.iter().flat_map(|slot| &slot.reply) {
+                work.messages += 1;
+                work.received_rows += reply.size.rows;
+            }
         }
 
         self.engine.settings.keep_explain_trees = task.origin.scripted().is_some();
@@ -219,9 +235,13 @@ impl Gateway {
         task.report_progress(old_progress, ctx);
 
         // The step has been computed, but takes effect only when its CPU time has passed.
-        let rows = received_rows + task.job.take_rows_processed();
+        work.scanned_rows = task.job.take_rows_processed();
+        if let Ok(JobStep::Done(reply)) = &step {
+            work.sent_rows = reply.rows.len() as u64;
+        }
+        let time = work.cpu_time(&self.config.spec, ctx.entry_cost);
         let priority = Priority::low_if(task.job.progress().is_some());
-        let is_negligible = self.work.charge(rows, priority, task.id.task, ctx).is_some();
+        let is_negligible = self.work.charge(time, priority, task.id.task, ctx).is_some();
         if is_negligible {
             return self.perform(task, step, ctx);
         }
@@ -388,7 +408,7 @@ impl Gateway {
         let limits = task.origin.statement().and_then(|request| request.limits.as_deref());
         let deadline = limits.is_none_or(|limits| limits.retry.is_none()).then_some(task.deadline);
         let round = PendingRound::start(
-            RoundTerms { id: task.id, deadline, is_new_work },
+            RoundTerms { id: task.id, deadline, is_new_work, is_setup: task.origin.is_setup() },
             round,
             &task.job.request_stages(),
             &task.skipped,

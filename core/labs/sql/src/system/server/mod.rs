@@ -89,6 +89,7 @@ pub(crate) fn boot(
     let mut raft = config.spec.timing.config(config.layout.round_trip);
     let min_election_timeout = raft.election_timeout.min;
     raft.lease = Some(min_election_timeout.scaled(LEASE_PERCENT));
+    raft.piggybacks_commits = true;
     let host = host::Config {
         raft,
         max_log_bytes: config.spec.max_log_bytes,
@@ -109,7 +110,7 @@ pub(crate) fn boot(
             && config.spec.follow_the_sun.is_none(),
         ..ServerConfig::new(&config.layout, ctx.id, host)
     };
-    let requests = shard::Requests::new(config.spec.time_per_request);
+    let requests = shard::Requests::new(config.spec);
     let handler = SqlHandler {
         config: Rc::clone(config),
         requests,
@@ -128,13 +129,17 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
             Message::Sharding(message) => server.on_message(from, message, ctx),
             Message::Shard(group, call) => {
                 locality::count_request(server, from, group, call.shard);
-                shard::on_call(server, from, group, call, ctx);
+                server.handle_and_run_task(ctx, |server, ctx| {
+                    shard::on_call(server, from, group, call, ctx);
+                });
             }
             Message::Cancel(id) => server.handler.requests.cancel(from, id),
-            Message::Work { id, .. } | Message::RequestWork { id, .. } => {
+            Message::Work { id, .. } => {
                 shard::resume_work(server, id, ctx);
             }
-            Message::Metadata(calls) => controller::on_calls(server, from, calls, ctx),
+            Message::Metadata(calls) => server.handle_and_run_task(ctx, |server, ctx| {
+                controller::on_calls(server, from, calls, ctx);
+            }),
             Message::MetadataReplies(replies) => {
                 maintenance::on_reply(server, from, &replies, ctx);
                 settlement::on_reply(server, &replies, ctx);

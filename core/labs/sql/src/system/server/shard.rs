@@ -15,13 +15,13 @@
 //! The parent module defines *floor*.
 
 use super::{SqlServer, Token, maintenance};
-use crate::Message;
 use crate::system::bugs::Bug;
+use crate::system::cpu_costs::{CpuTime, Work};
 use crate::system::machine::ProcessContext;
 use crate::system::message::{CallId, ShardCall, ShardReply};
 use crate::system::service::{AppliedCall, LogCommand};
-use crate::system::work::Priority;
-use crate::system::work::WorkQueue;
+use crate::system::work::{Priority, WorkQueue};
+use crate::{Message, Spec};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -40,7 +40,7 @@ const MAX_RECENT_CALLS: usize = 256;
 /// With more calls than this in progress, a node counts as busy.
 const MAX_UNPAID_CALLS: usize = 8;
 /// Cheaper commands cannot keep a node busy for long, however many it admits at once.
-const MIN_PREPAID_COST: Duration = Duration::micros(500);
+const MIN_PREPAID_NANOS: u64 = 500_000;
 /// Results also expire, since a node that has lost its leadership would never replace them.
 const READ_RETENTION: Duration = Duration::seconds(30);
 
@@ -103,16 +103,26 @@ pub struct PendingCall {
     /// Whether this node was a follower when the call arrived, for the metrics.
     is_follower: bool,
     received_at: Time,
-    /// The request's fixed cost and its `prepaid_rows` have been charged already.
-    is_prepaid: bool,
+    /// The time that was charged before the command was proposed (see `must_prepay`).
+    prepaid: CpuTime,
     /// `None` until the call's rows have been looked up in a limited memory.
     pub(super) memory_hit: Option<bool>,
 }
 
 impl PendingCall {
-    /// The rows that a command can pay for in advance: those that it carries, and at least one.
-    fn prepaid_rows(&self) -> u64 {
-        self.call.size.rows.max(1)
+    /// The work that is known before the call runs, in a group of this many replicas.
+    fn fixed_work(&self, replicas: u32) -> Work {
+        let call = &*self.call;
+        let (is_read, is_statement) = (call.request.is_read(), executes_statement(call));
+        Work {
+            // A command also brings an acknowledgement from each follower.
+            messages: if is_read { 1 } else { replicas.into() },
+            reads: u64::from(is_statement && is_read),
+            writes: u64::from(is_statement && !is_read),
+            received_rows: call.size.rows,
+            is_setup: call.is_setup,
+            ..Work::default()
+        }
     }
 
     fn key(&self) -> CallKey {
@@ -138,11 +148,13 @@ pub(super) struct Requests {
     /// The one-phase commits in the Raft log, for which reads may have to wait.
     committing: BTreeMap<CallKey, ProposedCommit>,
     work: WorkQueue<Held>,
-    time_per_request: Duration,
+    spec: Spec,
+    /// When this node last applied an entry of another leader.
+    last_followed_at: Option<Time>,
 }
 
 impl Requests {
-    pub(super) fn new(time_per_request: Duration) -> Self {
+    pub(super) fn new(spec: Spec) -> Self {
         Self {
             floor: Timestamp::default(),
             unanswered: BTreeSet::new(),
@@ -151,7 +163,8 @@ impl Requests {
             recent_commands: VecDeque::new(),
             committing: BTreeMap::new(),
             work: WorkQueue::new(),
-            time_per_request,
+            spec,
+            last_followed_at: None,
         }
     }
 
@@ -181,7 +194,26 @@ impl Requests {
             self.recent_reads.retain(|read| read.key != expired.key());
             return None;
         }
-        match self.work.resume(id, ctx)? {
+        let held = self.work.resume(id, ctx)?;
+        self.release(held, ctx)
+    }
+
+    /// Charges `time` for `held`. Returns a call that need not wait.
+    fn charge(
+        &mut self,
+        time: CpuTime,
+        call: &ShardCall,
+        held: Held,
+        ctx: &mut ProcessContext<'_>,
+    ) -> Option<PendingCall> {
+        let priority = Priority::low_if(call.context.is_background() && !executes_statement(call));
+        let held = self.work.charge(time, priority, held, ctx)?;
+        self.release(held, ctx)
+    }
+
+    /// Sends a reply whose time has passed, or returns a call that has now paid.
+    fn release(&mut self, held: Held, ctx: &mut ProcessContext<'_>) -> Option<PendingCall> {
+        match held {
             Held::Reply(ready) => self.answer(ready.key(), Message::ShardReply(ready.reply), ctx),
             Held::Call(pending) => return Some(pending),
             Held::Nothing => {}
@@ -194,20 +226,18 @@ impl Requests {
     /// A command normally pays after it has been applied, when its rows are known. The CPU is idle
     /// while the log is written, so an overloaded node would admit its whole queue in that moment,
     /// and then finish all of those commands too late. Paying first admits them one by one.
-    fn must_prepay(&self, pending: &PendingCall, entry_cost: Duration) -> bool {
+    fn must_prepay(&self, pending: &PendingCall, cost: CpuTime) -> bool {
         let call = &pending.call;
-        let cost =
-            self.time_per_request + Duration(pending.prepaid_rows().saturating_mul(entry_cost.0));
         call.is_new_work
             && !call.request.is_read()
             && executes_statement(call)
             && !pending.is_follower
-            && cost >= MIN_PREPAID_COST
+            && cost.total_nanos() >= MIN_PREPAID_NANOS
             && self.unanswered.len() > self.parked.len() + MAX_UNPAID_CALLS
             && !self.recent_commands.contains(&pending.key())
     }
 
-    /// Sends a response once the CPU time for its rows has passed.
+    /// Sends a response once its CPU time has passed.
     fn respond(
         &mut self,
         pending: &PendingCall,
@@ -215,17 +245,20 @@ impl Requests {
         rows_scanned: u64,
         ctx: &mut ProcessContext<'_>,
     ) {
+        let size = response.size();
+        let work = Work { sent_rows: size.rows, ..pending.fixed_work(self.spec.replicas) };
+        let work = with_rows(work, &pending.call.request, &response, rows_scanned);
         let reply = Rc::new(ShardReply {
             id: pending.call.id,
             group: pending.group,
-            size: response.size(),
+            size,
             response,
             rows_scanned,
             is_from_follower: pending.is_follower,
             memory_hit: pending.memory_hit,
         });
         let is_read = pending.call.request.is_read();
-        if !is_read && ctx.entry_cost + self.time_per_request > Duration::ZERO {
+        if !is_read && ctx.entry_cost > Duration::ZERO {
             if self.recent_commands.contains(&pending.key()) {
                 return self.answer(pending.key(), Message::ShardReply(reply), ctx);
             }
@@ -244,20 +277,18 @@ impl Requests {
                 reply,
             });
         }
-        let paid_rows = if pending.is_prepaid { pending.prepaid_rows() } else { 0 };
-        let rows = (pending.call.size.rows + rows_scanned).saturating_sub(paid_rows);
-        let owes_request_time = !pending.is_prepaid && executes_statement(&pending.call);
-        if self.time_per_request > Duration::ZERO && owes_request_time {
-            let id = self.work.hold_request(self.time_per_request, rows, Held::Reply(addressed));
-            self.resume_work(id, ctx);
-            return;
-        }
-        let priority = Priority::low_if(pending.call.context.is_background());
-        if let Some(Held::Reply(ready)) =
-            self.work.charge(rows, priority, Held::Reply(addressed), ctx)
-        {
-            self.answer(pending.key(), Message::ShardReply(ready.reply), ctx);
-        }
+        let time = work.cpu_time(&self.spec, ctx.entry_cost).less(pending.prepaid);
+        self.charge(time, &pending.call, Held::Reply(addressed), ctx);
+    }
+
+    /// Charges for applying a command that another node has proposed, and so will answer.
+    fn charge_follower(&mut self, applied: &AppliedCall, ctx: &mut ProcessContext<'_>) {
+        let AppliedCall { call, response, effects } = applied;
+        // The entries that a replica applies at one time have come in one message, or from its disk.
+        let is_first = self.last_followed_at.replace(ctx.now) != Some(ctx.now);
+        let work = Work { messages: is_first.into(), is_setup: call.is_setup, ..Work::default() };
+        let work = with_rows(work, &call.request, response, effects.rows_processed);
+        self.charge(work.cpu_time(&self.spec, ctx.entry_cost), call, Held::Nothing, ctx);
     }
 
     fn answer(&mut self, key: CallKey, message: Message, ctx: &mut ProcessContext<'_>) {
@@ -271,6 +302,19 @@ impl Requests {
             .values()
             .any(|commit| commit.shard == call.shard && commit.floor < call.context.snapshot)
     }
+}
+
+/// Adds the rows that a request has `processed`, as either scanned or written.
+fn with_rows(work: Work, request: &ShardRequest, response: &ShardResponse, processed: u64) -> Work {
+    let written_rows = match (request, response) {
+        (ShardRequest::Modify(_), ShardResponse::Receipt(receipt)) => {
+            processed.min(receipt.modified_rows as u64)
+        }
+        (ShardRequest::Modify(_), _) => 0,
+        _ if request.is_read() => 0,
+        _ => processed,
+    };
+    Work { scanned_rows: processed - written_rows, written_rows, ..work }
 }
 
 /// Whether the call reads or writes rows for a client, rather than locking or committing them.
@@ -298,7 +342,7 @@ pub(super) fn on_call(
         term,
         is_follower: term.is_none(),
         received_at: ctx.now,
-        is_prepaid: false,
+        prepaid: CpuTime::default(),
         memory_hit: None,
     };
     let is_new = server.handler.requests.unanswered.insert(pending.key());
@@ -312,10 +356,17 @@ pub(super) fn on_call(
         let message = Message::ShardReply(Rc::clone(&earlier.reply));
         return requests.answer(key, message, ctx);
     }
-    if requests.must_prepay(&pending, ctx.entry_cost) {
-        let rows = pending.prepaid_rows();
-        let id = requests.work.hold_request(requests.time_per_request, rows, Held::Call(pending));
-        return resume_work(server, id, ctx);
+    // A command processes the rows that it carries, and at least one.
+    let work = pending.fixed_work(requests.spec.replicas);
+    let work = Work { received_rows: work.received_rows.max(1), ..work };
+    let prepaid = work.cpu_time(&requests.spec, ctx.entry_cost);
+    if requests.must_prepay(&pending, prepaid) {
+        let call = Rc::clone(&pending.call);
+        let held = Held::Call(PendingCall { prepaid, ..pending });
+        if let Some(paid) = requests.charge(prepaid, &call, held, ctx) {
+            accept(server, paid, ctx);
+        }
+        return;
     }
     accept(server, pending, ctx);
 }
@@ -324,7 +375,7 @@ pub(super) fn on_call(
 pub(super) fn resume_work(server: &mut SqlServer, id: u64, ctx: &mut ProcessContext<'_>) {
     if let Some(pending) = server.handler.requests.resume_work(id, ctx) {
         let term = server.leader_term(pending.group);
-        accept(server, PendingCall { term, is_prepaid: true, ..pending }, ctx);
+        accept(server, PendingCall { term, ..pending }, ctx);
     }
 }
 
@@ -508,15 +559,7 @@ pub(super) fn on_applied(
             applied.effects.rows_processed,
             ctx,
         ),
-        // Another node proposed the entry, so there is CPU time to charge but no reply to send.
-        (Some(applied), None) => {
-            drop(requests.work.charge(
-                applied.effects.rows_processed,
-                Priority::low_if(applied.call.context.is_background()),
-                Held::Nothing,
-                ctx,
-            ));
-        }
+        (Some(applied), None) => requests.charge_follower(applied, ctx),
         // The entry had no effect, so a call that this node proposed is tried again.
         (None, pending) => requests.parked.extend(pending),
     }

@@ -170,7 +170,7 @@ fn gap(window: &Window<'_>, since: Time, next: &Event) -> Option<Span> {
     // The cause of `next` is a delivery or a timer, and the event before that tells which message
     // it was.
     let (kind, action) = match window.ancestors(next).nth(1).and_then(sent) {
-        Some(Message::Work { .. }) => (SpanKind::Gateway, "Process rows"),
+        Some(Message::Work { .. }) => (SpanKind::Gateway, "Compute"),
         _ => (SpanKind::Wait, "Wait"),
     };
     let label = format!("{action} on {}", window.name(next.node));
