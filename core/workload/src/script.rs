@@ -17,12 +17,14 @@
 use crate::workloads::Generator;
 use crate::{Access, Effects, Isolation, Total};
 use alloc::collections::BTreeSet;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::{format, rc::Rc, vec::Vec};
-use core::fmt::{self, Display};
+use core::fmt::{self, Display, Write};
 use core::ops::RangeInclusive;
 use shardlab_base::{Rng, Time};
 use shardlab_sql::{Dialect, Value};
+
+const TYPICAL_STATEMENT_BYTES: usize = 256;
 
 /// A row of a statement's result.
 pub(crate) type Row = Rc<[Value]>;
@@ -82,7 +84,12 @@ impl<'a> Script<'a> {
     /// Replays the statement's result, or interrupts the run if it has none yet.
     fn execute(&mut self, sql: impl Display, role: StatementRole) -> Step<&'a [Row]> {
         let rows = self.results.next().map(Vec::as_slice);
-        rows.ok_or_else(|| Interrupt::Execute(sql.to_string(), role))
+        rows.ok_or_else(|| {
+            // A string that starts empty would grow several times.
+            let mut text = String::with_capacity(TYPICAL_STATEMENT_BYTES);
+            _ = write!(text, "{sql}");
+            Interrupt::Execute(text, role)
+        })
     }
 
     pub(crate) fn begin(&mut self) -> Step {

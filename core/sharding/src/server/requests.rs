@@ -18,6 +18,7 @@ use shardlab_base::machine::{Input, RequestId};
 use shardlab_raft::host::{self, GroupId};
 use shardlab_raft::machine::{Reply as RaftReply, Request as RaftRequest};
 use shardlab_raft::{EntryId, Index, Term};
+use smallvec::SmallVec;
 
 /// A proposal that is in the log but not yet applied.
 #[derive(Clone, Debug)]
@@ -180,7 +181,7 @@ impl<S: Service, H: Handler<Service = S>> Server<S, H> {
                 self.host.replica(read.group).map(|replica| replica.node().applied_index());
             applied.is_none_or(|applied| read.index.is_some_and(|index| index <= applied))
         });
-        for PendingRead { group, token, .. } in completed.collect::<Vec<_>>() {
+        for PendingRead { group, token, .. } in completed.collect::<SmallVec<_, 1>>() {
             match self.host.replica(group) {
                 Some(_) => H::on_read_ready(self, group, token, ctx),
                 None => H::on_read_refused(self, group, token, ctx),

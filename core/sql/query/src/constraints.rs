@@ -46,11 +46,7 @@ impl Table {
         for (position, value) in positions.iter().zip(values) {
             row[*position] = value.clone();
         }
-        // The other values have their types already, but a domain's constraints may have changed.
-        let needs_coercion = |position| {
-            positions.contains(&position) || self.columns[position].refinement.user_type().is_some()
-        };
-        self.validate_in_place(row, needs_coercion, settings, memory)?;
+        self.validate_in_place(row, |position| positions.contains(&position), settings, memory)?;
         Ok(new)
     }
 
@@ -91,7 +87,7 @@ impl Table {
     fn validate_in_place(
         &self,
         row: &mut [Value],
-        needs_coercion: impl Fn(usize) -> bool,
+        is_assigned: impl Fn(usize) -> bool,
         settings: &Settings,
         memory: &MemoryBudget,
     ) -> SqlResult<()> {
@@ -99,15 +95,23 @@ impl Table {
         let meter = settings.meter_within(memory);
         let executor = Executor::scalar(dialect, &meter);
         // Generated columns come second, because they read the converted values of the others.
-        let is_supplied = |position: &usize| self.columns[*position].generated.is_none();
-        for position in (0..self.columns.len()).filter(is_supplied) {
-            if needs_coercion(position) {
-                row[position] = self.coerce_value(position, &row[position], dialect, &meter)?;
-            } else {
-                self.check_not_null(position, &row[position])?;
+        let mut unchanged_bytes = 0;
+        for (position, (column, value)) in self.columns.iter().zip(&mut *row).enumerate() {
+            if column.generated.is_some() {
+                continue;
             }
-            memory.charge(value_bytes(&row[position]))?;
+            // A domain's constraints may have changed since the value was stored.
+            if is_assigned(position) || column.refinement.user_type().is_some() {
+                *value = self.coerce_value(position, value, dialect, &meter)?;
+                memory.charge(value_bytes(value))?;
+            } else {
+                if value.is_null() {
+                    self.check_not_null(position, value)?;
+                }
+                unchanged_bytes += value_bytes(value);
+            }
         }
+        memory.charge(unchanged_bytes)?;
         for (position, column) in self.columns.iter().enumerate() {
             if let Some(expr) = &column.generated {
                 row[position] =
@@ -125,8 +129,10 @@ impl Table {
         }
 
         self.check_has_partition(row)?;
-        let row_meter = ResourceMeter::for_new_row(memory);
-        self.check_partition_bounds(row, &Executor::scalar(dialect, &row_meter))?;
+        if !self.partitions.keys.is_empty() {
+            let row_meter = ResourceMeter::for_new_row(memory);
+            self.check_partition_bounds(row, &Executor::scalar(dialect, &row_meter))?;
+        }
         self.checks
             .iter()
             .try_for_each(|check| self.enforce_check(check, row, settings, memory))?;
@@ -149,8 +155,11 @@ impl Table {
         row: &[Value],
         memory: &MemoryBudget,
     ) -> SqlResult<u64> {
-        let meter = ResourceMeter::for_new_row(memory);
-        let computed_key = index.computed_key(row, &meter)?.unwrap_or_default();
+        let mut computed_key = Vec::new();
+        if index.predicate.is_some() || !index.key_exprs.is_empty() {
+            let meter = ResourceMeter::for_new_row(memory);
+            computed_key = index.computed_key(row, &meter)?.unwrap_or_default();
+        }
         // The entry of a global index is a row of a table with the same columns.
         let global_entry_values =
             if index.backing_table.is_some() { self.columns.len() } else { 0 };

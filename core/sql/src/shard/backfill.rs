@@ -12,6 +12,8 @@
 //! changes the address to `b`. It deletes the entry for `a`, although there is none yet, and that
 //! deletion enters the version history. When the backfill's entry for `a` arrives, it is skipped.
 
+use super::SharedChange;
+use super::intents::LatestWrite;
 use super::store::unknown_table;
 use super::{Effects, PageRange, ShardResponse, ShardStore, TableWrite};
 use crate::txn::TxnContext;
@@ -58,7 +60,10 @@ impl ShardStore {
             for entry in rows {
                 let is_outdated = self.concurrent_change(context, table, entry.row_id).is_some();
                 if !is_outdated || context.settings.bugs.blind_backfill {
-                    self.commit_write(table, entry.row_id, &entry.write, timestamp);
+                    let write = LatestWrite { row_id: entry.row_id, write: &entry.write };
+                    let mut changes = Vec::with_capacity(1);
+                    self.commit_writes(table, [write], timestamp, &mut changes);
+                    self.record_changes(SharedChange::share(changes));
                 }
             }
         }

@@ -17,8 +17,8 @@ use super::intents::{LastCommand, LatestWrite, ShardTxn};
 use super::partition::report_write_progress;
 use super::store::TxnRecord;
 use super::{
-    Change, KeyValues, LockRequest, LockStatus, LockTarget, Receipt, RowWrite, SchemaOp,
-    ShardRequest, ShardResponse, ShardStore, TableWrite,
+    Change, KeyValues, LockRequest, LockStatus, LockTarget, Receipt, SchemaOp, ShardRequest,
+    ShardResponse, ShardStore, SharedChange, TableWrite,
 };
 use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, restart_error};
 use alloc::collections::BTreeSet;
@@ -38,7 +38,7 @@ pub struct Effects {
     /// Set if the command ended a transaction that was active on the shard.
     pub ended: Option<Outcome>,
     /// The writes that the command committed.
-    pub changes: Vec<Rc<Change>>,
+    pub changes: Vec<SharedChange>,
     /// The rows that a pushed-down UPDATE computed and left uncommitted. No request contains them.
     pub uncommitted_rows: Vec<Row>,
     /// The row locks that the command was granted.
@@ -473,37 +473,35 @@ impl ShardStore {
 
     /// Moves the transaction's writes into the tables, and records each in the version history.
     fn commit_intents(&mut self, txn: &ShardTxn, timestamp: Timestamp, effects: &mut Effects) {
-        if !effects.skips_lists {
-            effects.changes.reserve(txn.written_row_count());
-        }
+        let mut changes = Vec::with_capacity(txn.written_row_count());
         for table in txn.tables() {
-            for LatestWrite { row_id, write } in txn.writes(table) {
-                let change = self.commit_write(table, row_id, write, timestamp);
-                if !effects.skips_lists {
-                    effects.changes.push(change);
-                }
-            }
+            self.commit_writes(table, txn.writes(table), timestamp, &mut changes);
         }
+        let changes = SharedChange::share(changes);
+        if !effects.skips_lists {
+            effects.changes.extend(changes.clone());
+        }
+        self.record_changes(changes);
     }
 
-    /// Applies one write to its table, and returns the change that the version history now has.
-    pub(super) fn commit_write(
+    /// Applies writes to a table, and adds them to `changes`. The caller must record those.
+    pub(super) fn commit_writes<'w>(
         &mut self,
         table: &Rc<str>,
-        row_id: i64,
-        write: &RowWrite,
+        writes: impl IntoIterator<Item = LatestWrite<'w>>,
         timestamp: Timestamp,
-    ) -> Rc<Change> {
-        let partition = self.partition_mut(table);
+        changes: &mut Vec<Change>,
+    ) {
+        let mut partition = self.partitions.get_mut(table).map(Rc::make_mut);
         let table_version =
             partition.as_ref().map_or(0, |partition| partition.table().version.number);
-        let before = partition.and_then(|partition| partition.replace(row_id, write.row()));
-        self.state.last_seq += 1;
-        let (seq, table, after) = (self.state.last_seq, Rc::clone(table), write.clone());
-        let change =
-            Rc::new(Change { seq, timestamp, table, row_id, table_version, before, after });
-        self.record_change(Rc::clone(&change));
-        change
+        for LatestWrite { row_id, write } in writes {
+            let before =
+                partition.as_mut().and_then(|partition| partition.replace(row_id, write.row()));
+            self.state.last_seq += 1;
+            let (seq, table, after) = (self.state.last_seq, Rc::clone(table), write.clone());
+            changes.push(Change { seq, timestamp, table, row_id, table_version, before, after });
+        }
     }
 }
 

@@ -57,8 +57,8 @@ pub use transfer::{TransferBatch, TransferCursor, TransferStep};
 pub(crate) use wire::row_bytes;
 pub use wire::{
     Change, ConcurrentChange, LockRequest, LockStatus, LockTarget, PageRange, ProbedRow, Receipt,
-    ReturnedRow, RowWrite, RowWriteEntry, ShardRequest, ShardResponse, StageInput, TableWrite,
-    WireSize,
+    ReturnedRow, RowWrite, RowWriteEntry, ShardRequest, ShardResponse, SharedChange, StageInput,
+    TableWrite, WireSize,
 };
 
 pub use shardlab_sql_query::contents::ValueVisitor;

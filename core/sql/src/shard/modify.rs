@@ -13,8 +13,8 @@
 
 use super::partition::report_write_progress;
 use super::{
-    ConcurrentChange, Effects, LockRequest, LockTarget, Receipt, ReturnedRow, RowInterner,
-    RowWrite, RowWriteEntry, ShardResponse, ShardStore, TableWrite,
+    ConcurrentChange, Effects, LockRequest, LockStatus, LockTarget, Receipt, ReturnedRow,
+    RowInterner, RowWrite, RowWriteEntry, ShardResponse, ShardStore, TableWrite,
 };
 use crate::txn::{RecheckRows, TxnContext};
 use alloc::borrow::Cow;
@@ -57,6 +57,21 @@ impl Modification {
     /// The ID in a row of `fragment`. A stored row always has an integer ID, so 0 is never used.
     fn row_id(&self, row: &Row) -> i64 {
         if let Some(Value::Integer(row_id)) = row.get(self.row_id_position) { *row_id } else { 0 }
+    }
+
+    /// The response with which the command must stop, after asking for a row's lock.
+    fn interruption(&self, status: &LockStatus) -> Option<ShardResponse> {
+        let is_blocked = !status.blockers.is_empty();
+        match status.change {
+            None if !is_blocked => None,
+            _ if !self.is_single_shard => Some(ShardResponse::Conflict),
+            // Above READ COMMITTED the first updater wins, so waiting for the lock would not help.
+            Some(change) if !self.is_read_committed => Some(ShardResponse::Failed(change.error())),
+            _ if is_blocked => Some(ShardResponse::Blocked(status.blockers.clone())),
+            // Only the gateway can follow a row to another shard.
+            Some(ConcurrentChange::Moved(_)) => Some(ShardResponse::Conflict),
+            _ => None,
+        }
     }
 
     /// Computes the write for one target row, and adds the row's results to `receipt`.
@@ -117,35 +132,27 @@ impl ShardStore {
         // Lock the rows, and collect the IDs of those that have changed since the snapshot.
         let mut changed = Vec::new();
         effects.reserve_locks(rows.len());
-        for row_id in rows.iter().map(|row| modification.row_id(row)) {
-            let target = LockTarget::Row { row_id, table: Rc::clone(&table) };
-            let status = self.lock(
-                context,
-                &LockRequest { target, mode, seq: context.seq, is_for_write: true },
-                /* wait */ modification.is_single_shard,
-                effects,
-            );
-            let is_blocked = !status.blockers.is_empty();
-            if !is_blocked && status.change.is_none() {
-                continue;
+        let target = |row: &Row| LockTarget::Row {
+            row_id: modification.row_id(row),
+            table: Rc::clone(&table),
+        };
+        for (position, row) in rows.iter().enumerate() {
+            let request =
+                LockRequest { target: target(row), mode, seq: context.seq, is_for_write: false };
+            let status =
+                self.lock(context, &request, /* wait */ modification.is_single_shard, effects);
+            if let Some(response) = modification.interruption(&status) {
+                // The rows so far stay locked but unwritten, so others must learn of the intention.
+                let locked = rows[..position]
+                    .iter()
+                    .filter(|row| changed.binary_search(&modification.row_id(row)).is_err());
+                let write_locks = &mut self.txn_mut(context).write_locks;
+                locked.for_each(|row| _ = write_locks.entry(target(row)).or_insert(context.seq));
+                return Ok(response);
             }
-            if !modification.is_single_shard {
-                return Ok(ShardResponse::Conflict);
+            if status.change.is_some() {
+                changed.push(modification.row_id(row));
             }
-            // Above READ COMMITTED the first updater wins, so waiting for the lock would not help.
-            if let Some(change) = status.change
-                && !modification.is_read_committed
-            {
-                return Err(change.error());
-            }
-            if is_blocked {
-                return Ok(ShardResponse::Blocked(status.blockers));
-            }
-            // Only the gateway can follow a row to another shard.
-            if matches!(status.change, Some(ConcurrentChange::Moved(_))) {
-                return Ok(ShardResponse::Conflict);
-            }
-            changed.push(row_id);
         }
         if !changed.is_empty() {
             self.recheck_targets(context, modification, &mut rows, &changed, effects)?;

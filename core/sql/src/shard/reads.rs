@@ -14,7 +14,7 @@
 use super::read_view::{Overlays, ReadView, RowOverrides};
 use super::store::unknown_table;
 use super::{
-    Change, ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore,
+    ConcurrentChange, ProbedRow, RowWrite, ShardRequest, ShardResponse, ShardStore, SharedChange,
     StageInput, TablePartition, TableReadView, row_bytes,
 };
 use crate::txn::{Timestamp, TxnContext, TxnId, TxnRef, restart_error};
@@ -28,7 +28,7 @@ use shardlab_mvcc::{SeqSet, Snapshot, Visible};
 use shardlab_sql_query::executor::{
     AggregateMode, Executor, PhysicalPlan, ResourceMeter, ScannedRow, visit_scanned_columns,
 };
-use shardlab_sql_query::storage::{ScanRole, row_id};
+use shardlab_sql_query::storage::{AccessPath, ScanRole, row_id};
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::memory::MemoryBudget;
 use shardlab_sql_value::{Row, SqlResult};
@@ -124,7 +124,7 @@ impl ShardStore {
         until: Timestamp,
         max_bytes: u64,
     ) -> ShardResponse {
-        let (mut changes, mut bytes, mut has_more) = (Vec::<Rc<Change>>::new(), 0, false);
+        let (mut changes, mut bytes, mut has_more) = (Vec::<SharedChange>::new(), 0, false);
         for change in
             self.changes_after(table, after).take_while(|change| change.timestamp <= until)
         {
@@ -134,7 +134,7 @@ impl ShardStore {
                 break;
             }
             bytes += change.images().map(|row| row_bytes(row)).sum::<u64>();
-            changes.push(Rc::clone(change));
+            changes.push(change.clone());
         }
         let last = self.changes_after(table, Timestamp::ZERO).next_back();
         let last_change = last.map_or(Timestamp::ZERO, |change| change.timestamp);
@@ -186,10 +186,28 @@ impl ShardStore {
         inputs: &[StageInput],
         meter: &ResourceMeter,
     ) -> SqlResult<ShardResponse> {
-        let overlays = self.overlays(context, fragment, ScanRole::Unlocked);
-        let recheck_overlays = (!context.recheck_rows.is_empty())
-            .then(|| self.overlays(context, fragment, ScanRole::Locked));
-        self.materialize_chunks(fragment);
+        let (mut overlays, mut has_full_scan) = (Overlays::default(), false);
+        let mut recheck_overlays = (!context.recheck_rows.is_empty()).then(Overlays::default);
+        let has_versions = !self.history.is_empty() || !self.state.active.is_empty();
+        fragment.for_each_access(&mut |table, access| {
+            has_full_scan |= matches!(access, AccessPath::FullScan);
+            if has_versions {
+                self.cache_own_writes(context, table);
+                self.add_overlay(
+                    &mut overlays,
+                    context,
+                    table,
+                    context.snapshot,
+                    ScanRole::Unlocked,
+                );
+                if let Some(overlays) = &mut recheck_overlays {
+                    self.add_overlay(overlays, context, table, context.snapshot, ScanRole::Locked);
+                }
+            }
+        });
+        if has_full_scan && !self.row_at_a_time {
+            self.materialize_chunks(fragment);
+        }
         let mut stages = vec![None; inputs.iter().map(|input| input.stage + 1).max().unwrap_or(0)];
         for StageInput { stage, output } in inputs {
             stages[*stage] = Some(Rc::clone(output));
@@ -240,32 +258,12 @@ impl ShardStore {
 
     /// Builds the column vectors that a fragment scans.
     fn materialize_chunks(&mut self, fragment: &PhysicalPlan) {
-        if self.row_at_a_time {
-            return;
-        }
         let parent_columns = None;
         visit_scanned_columns(fragment, parent_columns, &mut |table, columns| {
             if let Some(partition) = self.partitions.get_mut(table.as_str()) {
                 TablePartition::materialize(partition, columns);
             }
         });
-    }
-
-    /// The overlays for all tables that `fragment` scans.
-    fn overlays(
-        &mut self,
-        context: &TxnContext,
-        fragment: &PhysicalPlan,
-        role: ScanRole,
-    ) -> Overlays {
-        let mut overlays = Overlays::default();
-        if !self.history.is_empty() || !self.state.active.is_empty() {
-            fragment.for_each_scan(&mut |table, _| {
-                self.cache_own_writes(context, table);
-                self.add_overlay(&mut overlays, context, table, context.snapshot, role);
-            });
-        }
-        overlays
     }
 
     pub(super) fn cache_own_writes(&mut self, context: &TxnContext, table: &str) {
@@ -283,7 +281,7 @@ impl ShardStore {
         table: &str,
         timestamp: Timestamp,
         hidden: &'s SeqSet,
-    ) -> Snapshot<'s, i64, Timestamp, Rc<Change>, RowWrite> {
+    ) -> Snapshot<'s, i64, Timestamp, SharedChange, RowWrite> {
         let own_writes = self.state.active.get(&context.txn.id).and_then(|txn| txn.intents(table));
         Snapshot { timestamp, history: self.history.get(table).map(Rc::as_ref), own_writes, hidden }
     }

@@ -17,7 +17,7 @@ use super::intents::ShardTxn;
 use super::relocation::Imports;
 use super::schema::TableLimits;
 use super::wire::ITEM_BYTES;
-use super::{Change, LockTarget, Receipt, TablePartition};
+use super::{LockTarget, Receipt, SharedChange, TablePartition};
 use crate::metadata::JobId;
 use crate::txn::{GcHorizon, Timestamp, TxnId, TxnRef};
 use alloc::collections::BTreeMap;
@@ -30,7 +30,7 @@ use shardlab_sql_query::table_version::TableId;
 use shardlab_sql_value::{SqlError, SqlResult, SqlState};
 
 /// The recent changes of one table, by row ID.
-pub(super) type TableHistory = VersionHistory<i64, Timestamp, Rc<Change>>;
+pub(super) type TableHistory = VersionHistory<i64, Timestamp, SharedChange>;
 
 /// One replica's copy of a shard, with that shard's part of every table.
 #[derive(Clone, Debug, Default)]
@@ -144,7 +144,7 @@ impl ShardStore {
     }
 
     /// The retained changes of all tables.
-    pub fn changes(&self) -> impl Iterator<Item = &Rc<Change>> {
+    pub fn changes(&self) -> impl Iterator<Item = &SharedChange> {
         self.history.values().flat_map(|history| history.iter())
     }
 
@@ -153,13 +153,18 @@ impl ShardStore {
         &self,
         table: &str,
         snapshot: Timestamp,
-    ) -> impl DoubleEndedIterator<Item = &Rc<Change>> {
+    ) -> impl DoubleEndedIterator<Item = &SharedChange> {
         self.history.get(table).into_iter().flat_map(move |history| history.after(snapshot))
     }
 
-    pub(super) fn record_change(&mut self, change: Rc<Change>) {
-        let history = self.history.entry(Rc::clone(&change.table)).or_default();
-        Rc::make_mut(history).record(change.row_id, change.timestamp, change);
+    pub(super) fn record_changes(&mut self, changes: impl IntoIterator<Item = SharedChange>) {
+        let mut changes = changes.into_iter().peekable();
+        while let Some(table) = changes.peek().map(|change| Rc::clone(&change.table)) {
+            let history = Rc::make_mut(self.history.entry(Rc::clone(&table)).or_default());
+            while let Some(change) = changes.next_if(|change| Rc::ptr_eq(&change.table, &table)) {
+                history.record(change.row_id, change.timestamp, change);
+            }
+        }
     }
 
     /// The `Change::seq` of the latest change to a row, even if garbage collection has removed it.

@@ -32,7 +32,7 @@
 //! instead would let a tiny table stop a large shard whose copy is making good progress.
 
 use super::wire::{ITEM_BYTES, row_bytes};
-use super::{Change, ShardStore, TablePartition, TxnState};
+use super::{ShardStore, SharedChange, TablePartition, TxnState};
 use crate::txn::TxnId;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -132,7 +132,7 @@ struct SchemaUpdate {
 /// A change for the destination's history.
 #[derive(Clone, Debug)]
 pub(super) struct CopiedChange {
-    pub(super) change: Rc<Change>,
+    pub(super) change: SharedChange,
     /// The scan may have missed the change, so the destination also applies it to its rows.
     needs_replay: bool,
 }
@@ -289,7 +289,7 @@ impl ShardStore {
             let Some(history) = self.history.get(name) else { continue };
             for change in history.iter().filter(|change| change.seq > table.sent_seq) {
                 let needs_replay = change.seq > table.scan_seq;
-                unsent.push(CopiedChange { change: Rc::clone(change), needs_replay });
+                unsent.push(CopiedChange { change: change.clone(), needs_replay });
             }
         }
         unsent.sort_by_key(|copied| copied.change.seq);
@@ -350,7 +350,7 @@ impl ShardStore {
                 let upgraded = change.upgraded(partition.table());
                 partition.replace(change.row_id, upgraded.after.row());
             }
-            self.record_change(Rc::clone(change));
+            self.record_changes([change.clone()]);
         }
     }
 

@@ -204,6 +204,53 @@ pub struct Change {
     pub after: RowWrite,
 }
 
+/// A reference-counted `Change`. The changes of one commit are dropped at about the same time, so
+/// they share one allocation.
+#[derive(Clone)]
+pub struct SharedChange {
+    commit: Rc<Vec<Change>>,
+    position: usize,
+}
+
+impl SharedChange {
+    pub fn share(changes: Vec<Change>) -> impl ExactSizeIterator<Item = Self> + Clone {
+        let commit = Rc::new(changes);
+        (0..commit.len()).map(move |position| Self { commit: Rc::clone(&commit), position })
+    }
+}
+
+impl From<Change> for SharedChange {
+    fn from(change: Change) -> Self {
+        Self { commit: Rc::new(Vec::from([change])), position: 0 }
+    }
+}
+
+impl core::ops::Deref for SharedChange {
+    type Target = Change;
+
+    fn deref(&self) -> &Change {
+        &self.commit[self.position]
+    }
+}
+
+impl core::fmt::Debug for SharedChange {
+    fn fmt(&self, formatter: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
+        (**self).fmt(formatter)
+    }
+}
+
+impl PartialEq for SharedChange {
+    fn eq(&self, other: &Self) -> bool {
+        **self == **other
+    }
+}
+
+impl core::hash::Hash for SharedChange {
+    fn hash<H: core::hash::Hasher>(&self, state: &mut H) {
+        (**self).hash(state);
+    }
+}
+
 /// A row that `ShardRequest::Probe` has found, with what the prober must know about other writers.
 #[derive(Clone, Debug)]
 pub struct ProbedRow {
@@ -246,7 +293,7 @@ pub enum ShardResponse {
     PartialAggregates(RowBlock),
     Probed(Vec<ProbedRow>),
     Changes {
-        changes: Vec<Rc<Change>>,
+        changes: Vec<SharedChange>,
         /// The table's latest change that the shard retains, even if it was not asked for.
         last_change: Timestamp,
         /// Further changes before the snapshot did not fit.

@@ -43,7 +43,7 @@ pub(crate) fn tokenize(text: &str, dialect: Dialect) -> SqlResult<Vec<Token>> {
         return Err(SqlError::new(SqlState::OutOfMemory, message));
     }
     let syntax = Syntax::from(dialect);
-    let estimated_bytes_per_token = 4;
+    let estimated_bytes_per_token = 3;
     let mut tokens = Vec::with_capacity(text.len() / estimated_bytes_per_token + 1);
     for token in syntax.scan(text) {
         if tokens.len() >= limits::MAX_TOKENS {

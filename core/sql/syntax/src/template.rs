@@ -20,6 +20,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use core::fmt::Write;
 use shardlab_sql_value::{Dialect, SqlResult, Type, Value};
+use smallvec::SmallVec;
 
 /// A longer statement is usually a bulk load, which is not repeated in the same form.
 const MAX_TEMPLATE_BYTES: usize = 4_096;
@@ -77,40 +78,40 @@ impl Template {
         if !is_any(lexeme(0), &PLANNED_COMMANDS) || text.len() > MAX_TEMPLATE_BYTES {
             return None;
         }
-        let (mut key, mut slots) = (String::with_capacity(2 * text.len()), Vec::with_capacity(8));
+        let (mut key, mut slots) =
+            (String::with_capacity(2 * text.len()), Vec::with_capacity(tokens.len() / 2));
         let (mut context, mut previous_word) = (SlotContext::default(), "");
         for (position, token) in tokens[..tokens.len() - 1].iter().enumerate() {
             let current = lexeme(position);
             let is_slot = || context.is_slot(lexeme(position - 1), lexeme(position + 1));
-            let mut slot =
-                Slot { position, has_sign: false, value: Value::Null, declared_type: None };
-            match &token.kind {
+            let slot = |value| Slot { position, has_sign: false, value, declared_type: None };
+            let slot = match &token.kind {
+                // The planner evaluates these, with results or effects that differ each time.
+                TokenKind::Word if is_any(current, &["default", "set_config"]) => return None,
                 TokenKind::Number if is_slot() => {
-                    slot.has_sign =
+                    let has_sign =
                         lexeme(position - 1) == "-" && precedes_operand(lexeme(position - 2));
-                    slot.value = number_value(current, slot.has_sign, dialect).ok()??;
+                    Some(Slot { has_sign, ..slot(number_value(current, has_sign, dialect).ok()??) })
                 }
-                TokenKind::StringLiteral(text) if is_slot() => slot.value = Value::text(text),
+                TokenKind::StringLiteral(text) if is_slot() => Some(slot(Value::text(text))),
                 TokenKind::Parameter => {
                     let number: usize = current[1..].parse().ok()?;
                     let parameter = parameters.get(number.checked_sub(1)?)?;
                     let value = parameter.value.as_ref()?;
-                    slot.declared_type = parameter.data_type.get();
-                    write!(key, "{:?}", slot.declared_type).ok()?;
-                    if is_slot() && slot_mark(value).is_some() {
-                        slot.value = value.clone();
-                    } else {
+                    let declared_type = parameter.data_type.get();
+                    write!(key, "{declared_type:?}").ok()?;
+                    let fills_slot = is_slot() && slot_mark(value).is_some();
+                    if !fills_slot {
                         write!(key, "{value:?}").ok()?;
                     }
+                    fills_slot.then(|| Slot { declared_type, ..slot(value.clone()) })
                 }
                 // Only the parser can tell whether `?` is a parameter or an operator.
                 TokenKind::Symbol(";" | "?") => return None,
-                // The planner evaluates these, with results or effects that differ each time.
-                TokenKind::Word if is_any(current, &["default", "set_config"]) => return None,
-                _ => {}
-            }
-            match slot_mark(&slot.value) {
-                Some(mark) => {
+                _ => None,
+            };
+            match slot.and_then(|slot| Some((slot_mark(&slot.value)?, slot))) {
+                Some((mark, slot)) => {
                     key += mark;
                     slots.push(slot);
                 }
@@ -176,7 +177,7 @@ struct SlotContext {
     /// RETURNING or an upsert's action has begun. Those are not part of the cached plan.
     is_past_plan: bool,
     /// For each open parenthesis, whether it holds the arguments of a function.
-    calls: Vec<bool>,
+    calls: SmallVec<bool, 16>,
 }
 
 /// Whether `word` is one of `keywords`.

@@ -19,7 +19,7 @@ use super::tpcc_tables::{
 use super::{MixEntry, other_than};
 use crate::script::{Interrupt, Row, Script, Step, first_row, integer, join, text, wrong};
 use alloc::collections::{BTreeMap, BTreeSet};
-use alloc::{format, string::String, vec::Vec};
+use alloc::{format, vec::Vec};
 use core::fmt::{Display, from_fn};
 use shardlab_sql::Value;
 
@@ -193,12 +193,18 @@ fn nurand(txn: &mut Script<'_>, mask: u64, max: u64) -> u64 {
 }
 
 /// The second column of the rows whose first column is `id`.
-fn values_for(rows: &[Row], id: u64) -> impl Iterator<Item = String> + Clone {
+fn values_for(rows: &[Row], id: u64) -> impl Iterator<Item = impl Display> + Clone {
     let has_id = move |row: &&Row| match row.first() {
         Some(Value::Integer(first)) => *first as u64 == id,
         _ => false,
     };
-    rows.iter().filter(has_id).map(|row| text(row, 1))
+    rows.iter().filter(has_id).map(|row| {
+        from_fn(move |sql| match row.get(1) {
+            Some(Value::Text(text)) => sql.write_str(text),
+            Some(Value::Numeric(number)) => number.fmt(sql),
+            _ => sql.write_str(&text(row, 1)),
+        })
+    })
 }
 
 /// Selects a customer by ID (40 %) or as the median match of a last name (clause 2.5.2.2).

@@ -28,7 +28,7 @@ use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::TxnTrace;
 use shardlab_sql::metadata::Metadata;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::SharedChange;
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
 
@@ -46,7 +46,7 @@ pub enum Observation<'a> {
     Committed {
         shard: usize,
         txn: TxnId,
-        changes: &'a [Rc<Change>],
+        changes: &'a [SharedChange],
         /// The transaction, if it is an autocommit statement that a part ran with `query`.
         part_query: Option<TxnId>,
     },
@@ -155,7 +155,7 @@ pub trait Observer: Any + DynClone + Debug {
     /// A shard's share of a commit on one of the part's own sessions. It precedes the
     /// `Observation::Committed` of the same share. Changes to a reference table are reported for
     /// the first shard only.
-    fn on_own_commit(&mut self, _meta: EventMeta, _txn: TxnId, _changes: &[Rc<Change>]) {}
+    fn on_own_commit(&mut self, _meta: EventMeta, _txn: TxnId, _changes: &[SharedChange]) {}
 
     /// Offers the committed rows at deployment, after each schema change and after the promotion
     /// of a standby. No row event shows the effects of these.

@@ -25,7 +25,7 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::metadata::Metadata;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::SharedChange;
 
 /// The number of distinct alerts that are kept for display.
 const MAX_ALERTS: usize = 3;
@@ -208,7 +208,7 @@ impl Observers {
             && let Some(owner) = self.parts.get_mut(usize::from(part.0))
         {
             // Every shard reports a change to its copy of a reference table, and one report counts.
-            let is_original = |change: &&Rc<Change>| {
+            let is_original = |change: &&SharedChange| {
                 let table = self.catalog.tables.get(&*change.table);
                 table.is_none_or(|table| !is_repeated_report(table, shard))
             };

@@ -13,6 +13,7 @@
 //! needs round numbers. `docs/accuracy.md` has the measurements, which a test repeats.
 
 use crate::Spec;
+use crate::system::machine::ProcessContext;
 use shardlab_base::Duration;
 
 /// Receiving a message and answering it, measured as an empty query.
@@ -72,10 +73,11 @@ impl CpuTime {
 
 impl Work {
     /// The time that the node must still be charged. The simulator has already charged the real cost
-    /// of each message. `entry_cost` is the node's own, which a `node` statement may have set as a
-    /// flat cost for its rows.
-    pub(crate) fn cpu_time(self, spec: &Spec, entry_cost: Duration) -> CpuTime {
-        let has_flat_costs = spec.has_flat_costs() || entry_cost != ENTRY_COST;
+    /// of each message. A node whose costs a `node` statement has set has flat ones.
+    pub(crate) fn cpu_time(self, spec: &Spec, ctx: &ProcessContext<'_>) -> CpuTime {
+        let entry_cost = ctx.entry_cost;
+        let has_flat_costs =
+            spec.has_flat_costs() || entry_cost != ENTRY_COST || ctx.message_cost != MESSAGE_COST;
         if has_flat_costs && spec.cpu_scale.is_none() {
             let request_cost = spec.time_per_request.unwrap_or_default();
             let rows = self.scanned_rows + self.received_rows + self.written_rows;

@@ -92,6 +92,7 @@ fn negate_if(truth: Option<bool>, negated: bool) -> Option<bool> {
 
 impl Executor<'_> {
     /// Borrows columns and literals; evaluates anything else into `scratch`.
+    #[inline]
     fn evaluate_ref<'v>(
         &self,
         expr: &'v PhysicalExpr,
@@ -346,11 +347,14 @@ impl Executor<'_> {
             Expr::Case { operand, arms, otherwise } => {
                 let operand =
                     operand.as_ref().map(|operand| self.evaluate(operand, row)).transpose()?;
+                let mut scratch = Value::Null;
                 for WhenClause { when, then } in arms {
                     let is_match = match &operand {
-                        Some(operand) => {
-                            compare(Comparison::Equal, operand, &self.evaluate(when, row)?)
-                        }
+                        Some(operand) => compare(
+                            Comparison::Equal,
+                            operand,
+                            self.evaluate_ref(when, row, &mut scratch)?,
+                        ),
                         None => self.evaluate_predicate(when, row)?,
                     };
                     if is_match == Some(true) {

@@ -427,8 +427,43 @@ impl<'r> Executor<'r> {
         // Run row by row instead, discarding any output of a failed vectorized attempt.
         rows.clear();
         allowance.restore(allowance_used);
-        self.execute(plan, &mut |row| keep(&mut rows, row).map(|()| RowFlow::Continue))?;
+        let mut sink = |row: RowRef<'_>| keep(&mut rows, row).map(|()| RowFlow::Continue);
+        match plan {
+            // The result is kept, so computing it in a buffer first would only add a copy.
+            PhysicalPlan::Project(input, exprs) => {
+                self.execute_for_columns(input, ColumnMask::NONE.with_exprs(exprs), &mut |row| {
+                    sink(RowRef::shared(&self.projected_row(exprs, row.values)?))
+                })?
+            }
+            _ => self.execute(plan, &mut sink)?,
+        };
         Ok(rows)
+    }
+
+    /// Evaluates `exprs` into a new row.
+    fn projected_row(&self, exprs: &[PhysicalExpr], input: &[Value]) -> SqlResult<Row> {
+        // Collecting into a `Result` would hide the length, and so take a second allocation.
+        let mut error = None;
+        let values = exprs.iter().map(|expr| match error {
+            None => self.evaluate_output(expr, input).unwrap_or_else(|failure| {
+                error = Some(failure);
+                Value::Null
+            }),
+            Some(_) => Value::Null,
+        });
+        let row = values.collect();
+        error.map_or(Ok(row), Err)
+    }
+
+    /// Like `evaluate`. Most outputs are plain columns, which are not worth a call.
+    #[inline]
+    fn evaluate_output(&self, expr: &PhysicalExpr, row: &[Value]) -> SqlResult<Value> {
+        match expr {
+            Expr::Column(ColumnSlot::Local(position)) if *position < row.len() => {
+                Ok(row[*position].clone())
+            }
+            _ => self.evaluate(expr, row),
+        }
     }
 
     /// Pushes the rows of `plan` into `sink`. Returns `Stop` if the sink has asked to stop.
@@ -532,14 +567,7 @@ impl<'r> Executor<'r> {
         self.execute_for_columns(input, ColumnMask::NONE.with_exprs(exprs), &mut |row| {
             projected.clear();
             for expr in exprs {
-                // Most outputs are plain columns, which are not worth a call.
-                if let Expr::Column(ColumnSlot::Local(position)) = expr
-                    && let Some(value) = row.values.get(*position)
-                {
-                    projected.push(value.clone());
-                } else {
-                    projected.push(self.evaluate(expr, row.values)?);
-                }
+                projected.push(self.evaluate_output(expr, row.values)?);
             }
             sink(RowRef::transient(&projected))
         })

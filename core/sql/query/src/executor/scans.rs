@@ -18,7 +18,7 @@ type ScanVisitor<'v> = &'v mut dyn FnMut(&str, &[PhysicalExpr]);
 /// The nodes of a plan that a traversal reports.
 enum PlanPart<'p> {
     /// A table, and the conditions that all rows read from it satisfy.
-    Scan(&'p str, &'p [PhysicalExpr]),
+    Scan(&'p str, &'p AccessPath, &'p [PhysicalExpr]),
     Expr(&'p PhysicalExpr),
 }
 
@@ -28,7 +28,7 @@ impl PhysicalPlan {
     /// Visits every table scan, including those in subqueries.
     pub fn for_each_scan(&self, visit: ScanVisitor<'_>) {
         self.visit_parts(&[], &mut |part| {
-            if let PlanPart::Scan(table, filter) = part {
+            if let PlanPart::Scan(table, _, filter) = part {
                 visit(table, filter);
             }
         });
@@ -43,11 +43,20 @@ impl PhysicalPlan {
         });
     }
 
+    /// Visits the table and the access path of every scan, including those in subqueries.
+    pub fn for_each_access(&self, visit: &mut dyn FnMut(&str, &AccessPath)) {
+        self.visit_parts(&[], &mut |part| {
+            if let PlanPart::Scan(table, access, _) = part {
+                visit(table, access);
+            }
+        });
+    }
+
     /// `filter` holds the conditions of the parent operator, if that is a filter.
     fn visit_parts(&self, filter: &[PhysicalExpr], visit: PlanVisitor<'_>) {
         match self {
             Self::Scan(table, access, _) => {
-                visit(PlanPart::Scan(table, filter));
+                visit(PlanPart::Scan(table, access, filter));
                 if let AccessPath::Index { ranges, .. } = access {
                     for range in ranges {
                         visit_exprs(
@@ -104,15 +113,21 @@ impl PhysicalPlan {
 
 fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: PlanVisitor<'_>) {
     for expr in exprs {
-        visit(PlanPart::Expr(expr));
-        if matches!(expr, Expr::Column(_) | Expr::Literal(_)) {
-            continue;
-        }
-        if let Some(subquery) = expr.subquery() {
-            visit_subquery(subquery, visit);
-        }
-        expr.for_each_child(&mut |child| visit_exprs([child], visit));
+        visit_expr(expr, visit);
     }
+}
+
+/// Skips columns and literals, which are most of the nodes and concern no visitor.
+#[inline]
+fn visit_expr(expr: &PhysicalExpr, visit: PlanVisitor<'_>) {
+    if matches!(expr, Expr::Column(_) | Expr::Literal(_)) {
+        return;
+    }
+    visit(PlanPart::Expr(expr));
+    if let Some(subquery) = expr.subquery() {
+        visit_subquery(subquery, visit);
+    }
+    expr.for_each_child(&mut |child| visit_expr(child, visit));
 }
 
 /// A materialized subquery is a stage of its own, and so is not part of this plan.

@@ -32,7 +32,7 @@ use crate::gateway::state::{JobState, ShardRequests};
 use crate::gateway::transactions::lock_wait::{LockAddress, LockBatch, LockResult};
 use crate::gateway::{Gateway, Reply, Responses, SessionContext};
 use crate::metadata::MetadataRequest;
-use crate::shard::{Change, LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse};
+use crate::shard::{LockTarget, Relocation, RowWrite, ShardRequest, ShardResponse, SharedChange};
 use crate::txn::Timestamp;
 use alloc::boxed::Box;
 use alloc::collections::BTreeSet;
@@ -109,7 +109,7 @@ fn align_pages(responses: &mut [ShardResponse]) -> Option<Timestamp> {
 struct FeedEntry {
     /// The position of the shard among those that were asked.
     source: usize,
-    change: Rc<Change>,
+    change: SharedChange,
 }
 
 /// Merges the feeds of all shards by timestamp. Within a commit, deletions come first, so a row

@@ -39,11 +39,16 @@ const CAPACITY: usize = 1_024;
 const MAX_PLANS_PER_TEMPLATE: usize = 4;
 /// After a generic plan has been rejected, this many custom plans are made before the next attempt.
 const RETRY_INTERVAL: u32 = 64;
+/// If the cache has had this many hits for each new template, its clients repeat themselves. A new
+/// template then gets its generic plan at once.
+const HITS_PER_NEW_TEMPLATE: u32 = 4;
 
 /// The generic plans of one gateway. Checkpoints share the map until it changes.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct PlanCache {
     entries: Rc<BTreeMap<Rc<str>, Entry>>,
+    /// The number of hits, less `HITS_PER_NEW_TEMPLATE` for each new template.
+    credit: u32,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -132,7 +137,9 @@ impl PlanCache {
             }
         }
         entries.insert(key.into(), Entry::default());
-        false
+        let is_likely_repeated = self.credit >= HITS_PER_NEW_TEMPLATE;
+        self.credit = self.credit.saturating_sub(HITS_PER_NEW_TEMPLATE);
+        is_likely_repeated
     }
 
     /// Records the result of an attempt to make a generic plan.
@@ -164,6 +171,8 @@ impl SessionContext<'_> {
         let (StatementForm::Parsed(template) | StatementForm::Unparsed(template)) = form;
         let arguments = Arguments::new(template, &self.settings());
         if let Some(state) = self.start_from_cache(&template.key, &arguments) {
+            let credit = &mut self.gateway.plan_cache.credit;
+            *credit = (*credit + 1).min(CAPACITY as u32);
             return Ok(state);
         }
         self.drop_outdated_plans(&template.key);

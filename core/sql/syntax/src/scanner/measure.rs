@@ -129,7 +129,12 @@ fn symbol(bytes: &[u8], syntax: Syntax) -> usize {
 
 /// The operator or punctuation mark that `text` spells, if the syntax has it.
 pub(crate) fn known_symbol(text: &str, syntax: Syntax) -> Option<&'static str> {
-    let common = SYMBOLS.iter().copied().find(|symbol| *symbol == text);
+    // Comparing the first byte rules out most symbols without a call to compare the rest.
+    let first = text.as_bytes().first();
+    let common = SYMBOLS
+        .iter()
+        .copied()
+        .find(|symbol| symbol.as_bytes().first() == first && *symbol == text);
     common.or_else(|| symbols(syntax).find(|symbol| *symbol == text))
 }
 

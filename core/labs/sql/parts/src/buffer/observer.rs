@@ -46,7 +46,7 @@ use shardlab_base::{Duration, NodeId, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::Fault;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::shard::{Change, RowWrite};
+use shardlab_sql::shard::{RowWrite, SharedChange};
 use shardlab_sql::txn::TxnId;
 use shardlab_workload::TrafficEvent;
 
@@ -242,7 +242,7 @@ impl BufferObserver {
     }
 
     /// Credits a change that `txn` has committed to the flush that explains it, if any.
-    fn on_change(&mut self, shard: usize, change: &Rc<Change>, txn: TxnId) {
+    fn on_change(&mut self, shard: usize, change: &SharedChange, txn: TxnId) {
         let Some(table) = self.catalog.tables.get(&*change.table) else { return };
         if !self.is_flush_target(&table.name) || is_repeated_report(table, shard) {
             return;
@@ -251,9 +251,9 @@ impl BufferObserver {
         let is_half = change.before.is_none() || matches!(change.after, RowWrite::MoveTo(_));
         let change = if is_half && self.ledger.may_move_row(table) {
             let Some(whole) = self.moves.join(change, table) else { return };
-            Rc::new(whole)
+            whole.into()
         } else {
-            Rc::clone(change)
+            change.clone()
         };
         let change = RowChange { table: Rc::clone(table), change };
         let is_expected = self.ledger.expects(&change);

@@ -18,7 +18,7 @@ use alloc::rc::Rc;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::executor::PhysicalExpr;
 use shardlab_sql::operator::BinaryOp;
-use shardlab_sql::shard::{Change, RowWrite};
+use shardlab_sql::shard::{Change, RowWrite, SharedChange};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::{Row, binary_op};
 use shardlab_sql::{Dialect, Value};
@@ -32,7 +32,7 @@ struct MoveId {
 
 /// The halves of row moves whose other half has not been applied yet.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Moves(RecentMap<MoveId, Rc<Change>>);
+pub(super) struct Moves(RecentMap<MoveId, SharedChange>);
 
 impl Moves {
     pub(super) fn prune(&mut self, settled_before: Timestamp) {
@@ -44,11 +44,11 @@ impl Moves {
     /// A plain insert looks like the arrival of a moved row, so it is remembered until it is
     /// pruned. That costs only memory, since no other change has its `MoveId`, and the observer
     /// calls this method only while a flush may move a row.
-    pub(super) fn join(&mut self, half: &Rc<Change>, table: &Table) -> Option<Change> {
+    pub(super) fn join(&mut self, half: &SharedChange, table: &Table) -> Option<Change> {
         let id = MoveId { committed_at: half.timestamp, row_id: half.row_id };
         let halves = &mut self.0;
         let Some(other) = halves.remove(&id) else {
-            halves.insert(id, Rc::clone(half));
+            halves.insert(id, half.clone());
             return None;
         };
         let other = other.upgraded(table);
@@ -63,7 +63,7 @@ impl Moves {
 #[derive(Clone, Debug)]
 pub(super) struct RowChange {
     pub(super) table: Rc<Table>,
-    pub(super) change: Rc<Change>,
+    pub(super) change: SharedChange,
 }
 
 impl RowChange {

@@ -41,7 +41,7 @@ use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::SharedChange;
 use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// The number of batches in doubt that survive pruning. A worker that starts over first waits
@@ -254,7 +254,7 @@ impl Observer for ConsumerObserver {
         }
     }
 
-    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
+    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[SharedChange]) {
         let Some(first) = changes.first() else { return };
         let cursor_table = &self.progress.cursor_table;
         self.recent_txns.insert(txn, ());

@@ -26,7 +26,6 @@ use super::standby::{INVARIANT, Standby};
 use crate::pruning::{RecentMap, prune_log};
 use crate::{Observation, Observer, Status, StatusLine, Tables, Verdict};
 use alloc::collections::BTreeMap;
-use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
 use alloc::{format, vec};
@@ -36,7 +35,7 @@ use shardlab_base::number::{Number, pluralize};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::Catalog;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::{Change, SharedChange};
 use shardlab_sql::txn::{Timestamp, TxnId};
 
 /// One row change that a batch of the worker has made to the copy.
@@ -82,7 +81,7 @@ impl StandbyObserver {
     }
 
     /// Accounts for the changes to the copy that do not come from the worker.
-    fn on_changes(&mut self, meta: EventMeta, shard: usize, changes: &[Rc<Change>]) {
+    fn on_changes(&mut self, meta: EventMeta, shard: usize, changes: &[SharedChange]) {
         let progress = &self.progress;
         self.lost.prune(progress);
         // The worker's own batches are skipped. `on_own_commit` has just noted their trace event.
@@ -238,7 +237,7 @@ impl Observer for StandbyObserver {
         }
     }
 
-    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
+    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[SharedChange]) {
         self.batch_seq = Some(meta.seq);
         if let Some(change) = changes.first() {
             self.recent_batches.insert(change.timestamp, txn);

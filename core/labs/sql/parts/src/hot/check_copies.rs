@@ -23,11 +23,10 @@ use crate::shape::literal;
 use crate::{StoredRow, Tables, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::format;
-use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::number::pluralize;
 use shardlab_sql::Value;
-use shardlab_sql::shard::{Change, RowWrite};
+use shardlab_sql::shard::{Change, RowWrite, SharedChange};
 use shardlab_sql::txn::Timestamp;
 use shardlab_sql::value::Row;
 
@@ -112,7 +111,7 @@ impl CopyChecker {
         &mut self,
         checked: &CheckedTables,
         shard: usize,
-        changes: &[Rc<Change>],
+        changes: &[SharedChange],
         seq: u32,
     ) {
         let CheckedTables { base, side, key_column } = checked;

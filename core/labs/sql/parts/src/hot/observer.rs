@@ -34,7 +34,7 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_runtime::lab::hooks::Transmission;
 use shardlab_sim::Fault;
 use shardlab_sql::Value;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::SharedChange;
 use shardlab_sql::txn::TxnId;
 
 /// The verdict once the checkers can no longer find the rows that they compare.
@@ -239,7 +239,7 @@ impl HotObserver {
         self.spec.mode == Mode::Copy && self.checked.both_exist()
     }
 
-    fn on_commit(&mut self, shard: usize, txn: TxnId, changes: &[Rc<Change>], seq: u32) {
+    fn on_commit(&mut self, shard: usize, txn: TxnId, changes: &[SharedChange], seq: u32) {
         if self.can_compare_copies() {
             self.copies.on_commit(&self.checked, shard, changes, seq);
         } else if self.spec.mode == Mode::Salt {

@@ -41,7 +41,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::catalog::{Catalog, ForeignKeyConstraint, Table};
 use shardlab_sql::parse::statement::ReferentialAction;
-use shardlab_sql::shard::{Change, RowWrite};
+use shardlab_sql::shard::{Change, RowWrite, SharedChange};
 use shardlab_sql::txn::TxnId;
 use shardlab_sql::value::{Row, Type, cast};
 use shardlab_sql::{Dialect, Value};
@@ -106,7 +106,7 @@ impl CascadingParent {
 /// and the parent's shard may report later than the row's.
 #[derive(Clone, Debug)]
 struct EarlyDeletion {
-    change: Rc<Change>,
+    change: SharedChange,
     parents: Vec<CascadingParent>,
     violation: Verdict,
 }
@@ -124,7 +124,7 @@ fn early_deletion_verdict(table: &Table, time: &Value, age: Duration, seq: u32) 
 #[derive(Clone, Debug, Default)]
 struct Batch {
     /// The deletions from which a cascade may rightly start: all that are not `unexplained`.
-    explained: Vec<Rc<Change>>,
+    explained: Vec<SharedChange>,
     unexplained: Vec<EarlyDeletion>,
 }
 
@@ -133,10 +133,11 @@ impl Batch {
     /// by a chain of parents that ends in an explained row, and so never by itself.
     fn extend<'c>(
         &mut self,
-        deletions: impl Iterator<Item = &'c Rc<Change>>,
+        deletions: impl Iterator<Item = &'c SharedChange>,
         early: Vec<EarlyDeletion>,
     ) {
-        let is_early = |change| early.iter().any(|early| Rc::ptr_eq(&early.change, change));
+        let is_early =
+            |change: &Change| early.iter().any(|early| core::ptr::eq(&*early.change, change));
         self.explained.extend(deletions.filter(|change| !is_early(change)).cloned());
         self.unexplained.extend(early);
         // Each pass explains one more generation of replies, until a pass finds none.
@@ -146,7 +147,7 @@ impl Batch {
             };
             let cascaded =
                 self.unexplained.extract_if(.., |early| early.parents.iter().any(is_deleted));
-            let cascaded: Vec<Rc<Change>> = cascaded.map(|early| early.change).collect();
+            let cascaded: Vec<SharedChange> = cascaded.map(|early| early.change).collect();
             if cascaded.is_empty() {
                 return;
             }
@@ -241,7 +242,7 @@ impl ExpiryObserver {
         }
     }
 
-    fn on_committed(&mut self, now: Time, shard: usize, changes: &[Rc<Change>]) {
+    fn on_committed(&mut self, now: Time, shard: usize, changes: &[SharedChange]) {
         let Some(Target { table, .. }) = self.target.clone() else { return };
         if is_repeated_report(&table, shard) {
             return;
@@ -272,7 +273,7 @@ impl ExpiryObserver {
         meta: EventMeta,
         txn: TxnId,
         table: &Table,
-        changes: &[Rc<Change>],
+        changes: &[SharedChange],
     ) {
         let Some(column) = table.column_position(&self.spec.column) else { return };
         let reachable_tables = reachable_tables(&self.catalog, table);
@@ -297,7 +298,7 @@ impl ExpiryObserver {
                 } else {
                     self.unchecked += 1;
                     early_deletions.push(EarlyDeletion {
-                        change: Rc::clone(change),
+                        change: change.clone(),
                         parents,
                         violation,
                     });
@@ -360,7 +361,7 @@ impl Observer for ExpiryObserver {
         }
     }
 
-    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
+    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[SharedChange]) {
         let source = self.catalog.table(&self.spec.table);
         let standby = self.standby.as_ref().and_then(|name| self.catalog.table(name));
         for table in source.into_iter().chain(standby) {

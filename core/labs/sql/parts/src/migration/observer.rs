@@ -44,7 +44,7 @@ use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Dialect;
 use shardlab_sql::catalog::Table;
 use shardlab_sql::executor::PhysicalExpr;
-use shardlab_sql::shard::{Change, SchemaOp, ShardRequest};
+use shardlab_sql::shard::{Change, SchemaOp, ShardRequest, SharedChange};
 use shardlab_sql::txn::{Outcome, Timestamp, TxnId};
 use shardlab_sql::value::{Row, Value, cast};
 use shardlab_workload::TrafficEvent;
@@ -300,7 +300,7 @@ impl Observer for MigrationObserver {
         }
     }
 
-    fn on_own_commit(&mut self, _: EventMeta, txn: TxnId, _: &[Rc<Change>]) {
+    fn on_own_commit(&mut self, _: EventMeta, txn: TxnId, _: &[SharedChange]) {
         self.own_commit = Some(txn);
     }
 

@@ -43,7 +43,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::EventMeta;
 use shardlab_sql::Value;
 use shardlab_sql::catalog::{Catalog, Table};
-use shardlab_sql::shard::{Change, RowWrite};
+use shardlab_sql::shard::{Change, RowWrite, SharedChange};
 use shardlab_sql::txn::{Timestamp, TxnId};
 use shardlab_sql::value::Row;
 
@@ -191,7 +191,7 @@ impl SagaObserver {
     }
 
     /// Follows the sagas through a shard's share of any writer's commit.
-    fn on_committed(&mut self, meta: EventMeta, shard: usize, changes: &[Rc<Change>]) {
+    fn on_committed(&mut self, meta: EventMeta, shard: usize, changes: &[SharedChange]) {
         if self.table.as_ref().is_some_and(|table| is_repeated_report(table, shard)) {
             return;
         }
@@ -452,7 +452,7 @@ impl Observer for SagaObserver {
         }
     }
 
-    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[Rc<Change>]) {
+    fn on_own_commit(&mut self, meta: EventMeta, txn: TxnId, changes: &[SharedChange]) {
         let Some(timestamp) = changes.first().map(|change| change.timestamp) else { return };
         let is_other_table = |name: &str| {
             self.catalog.tables.contains_key(name)

@@ -82,7 +82,10 @@ impl Writes {
 
 /// The relations that held the row before and after `change`.
 fn changed_relations(change: &Change, table: &Table) -> impl Iterator<Item = Relation> {
-    change.before.iter().chain(change.after.row()).map(|row| Relation::of_row(table, row))
+    let before = change.before.as_ref().map(|row| Relation::of_row(table, row));
+    let after = change.after.row().map(|row| Relation::of_row(table, row));
+    let after = after.filter(|after| before.as_ref() != Some(after));
+    before.into_iter().chain(after)
 }
 
 /// The tables that the latest audit of one workload has read.

@@ -29,7 +29,7 @@ use shardlab_base::Time;
 use shardlab_base::cow_log::CowLog;
 use shardlab_sql::catalog::Catalog;
 use shardlab_sql::gateway::TxnTrace;
-use shardlab_sql::shard::{Change, Effects, ShardRequest, ShardResponse, ShardStore};
+use shardlab_sql::shard::{Change, Effects, ShardRequest, ShardResponse, ShardStore, SharedChange};
 use shardlab_sql::txn::{Outcome, Timestamp, TxnContext, TxnId};
 
 /// Records are paged by transaction ID, so that checkpoints share all but the latest.
@@ -68,11 +68,11 @@ struct AppliedCommit {
     last_change_seq: Option<u64>,
     tables: Box<[Rc<str>]>,
     /// `None` once the horizon has passed the commit.
-    changes: Option<Rc<[Rc<Change>]>>,
+    changes: Option<Rc<[SharedChange]>>,
 }
 
 impl AppliedCommit {
-    fn new(shard: usize, changes: &[Rc<Change>]) -> Self {
+    fn new(shard: usize, changes: &[SharedChange]) -> Self {
         let tables: BTreeSet<&Rc<str>> = changes.iter().map(|change| &change.table).collect();
         Self {
             shard,

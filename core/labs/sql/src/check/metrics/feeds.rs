@@ -6,13 +6,12 @@
 //! 2 s are both consumed at 5 s, the lag peaks at 4 s.
 
 use alloc::collections::BTreeMap;
-use alloc::rc::Rc;
 use alloc::string::String;
 use shardlab_base::cow_log::CowLog;
 use shardlab_base::number::Number;
 use shardlab_base::{Duration, Time};
 use shardlab_sql::metadata::{FeedPosition, Metadata};
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::SharedChange;
 use shardlab_sql::txn::Timestamp;
 
 /// The unconsumed commits of each change feed, by the feed's name.
@@ -42,7 +41,7 @@ struct Commit {
 
 impl FeedLag {
     /// `changes` are the writes of one commit on one shard.
-    pub(super) fn on_changes(&mut self, changes: &[Rc<Change>], at: Time) {
+    pub(super) fn on_changes(&mut self, changes: &[SharedChange], at: Time) {
         for Backlog { table, cursor, commits } in self.feeds.values_mut() {
             let newest = commits.last().map_or(*cursor, |commit| commit.timestamp);
             let change = changes

@@ -239,7 +239,7 @@ impl Gateway {
         if let Ok(JobStep::Done(reply)) = &step {
             work.sent_rows = reply.rows.len() as u64;
         }
-        let time = work.cpu_time(&self.config.spec, ctx.entry_cost);
+        let time = work.cpu_time(&self.config.spec, ctx);
         let priority = Priority::low_if(task.job.progress().is_some());
         let is_negligible = self.work.charge(time, priority, task.id.task, ctx).is_some();
         if is_negligible {

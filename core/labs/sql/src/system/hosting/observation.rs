@@ -16,7 +16,6 @@ use crate::system::event::StatementResult;
 use crate::system::service::{AppliedCall, LogCommand, LogOutput, SqlService};
 use crate::{Message, Process, SqlEvent};
 use alloc::borrow::Cow;
-use alloc::rc::Rc;
 use shardlab_raft::{Durable, EntryData, EntryId, Index, IndexedEntry};
 use shardlab_runtime::lab::{ClusterView, EventMeta};
 use shardlab_sharding::app::{ApplyResult, ShardCommand, ShardsApp};
@@ -70,7 +69,7 @@ fn with_latest_columns<'e>(effects: &'e Effects, catalog: &Catalog) -> Cow<'e, E
         if let Some(table) = catalog.tables.get(&*change.table)
             && let Cow::Owned(upgraded) = change.upgraded(table)
         {
-            converted.to_mut().changes[position] = Rc::new(upgraded);
+            converted.to_mut().changes[position] = upgraded.into();
         }
     }
     converted

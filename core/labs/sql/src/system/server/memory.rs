@@ -13,12 +13,11 @@ use super::shard::PendingCall;
 use crate::Timer;
 use crate::system::machine::ProcessContext;
 use alloc::collections::{BTreeMap, VecDeque};
-use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::hash::StableHasher;
 use shardlab_sql::Value;
 use shardlab_sql::executor::ScannedRow;
-use shardlab_sql::shard::Change;
+use shardlab_sql::shard::SharedChange;
 use shardlab_storage::disk::{BlockAddr, cache::BlockCache};
 
 /// The working set is taken to be this many of the latest rows read, so one scan can replace it.
@@ -124,7 +123,7 @@ impl Memory {
     }
 
     /// Caches the rows that a commit has written.
-    pub(super) fn on_commit(&mut self, changes: &[Rc<Change>]) {
+    pub(super) fn on_commit(&mut self, changes: &[SharedChange]) {
         for change in changes {
             if let Some(row) = change.after.row() {
                 self.rows.put(address(&change.table, row), (), size_bytes(row));

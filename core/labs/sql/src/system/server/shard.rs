@@ -277,7 +277,7 @@ impl Requests {
                 reply,
             });
         }
-        let time = work.cpu_time(&self.spec, ctx.entry_cost).less(pending.prepaid);
+        let time = work.cpu_time(&self.spec, ctx).less(pending.prepaid);
         self.charge(time, &pending.call, Held::Reply(addressed), ctx);
     }
 
@@ -288,7 +288,7 @@ impl Requests {
         let is_first = self.last_followed_at.replace(ctx.now) != Some(ctx.now);
         let work = Work { messages: is_first.into(), is_setup: call.is_setup, ..Work::default() };
         let work = with_rows(work, &call.request, response, effects.rows_processed);
-        self.charge(work.cpu_time(&self.spec, ctx.entry_cost), call, Held::Nothing, ctx);
+        self.charge(work.cpu_time(&self.spec, ctx), call, Held::Nothing, ctx);
     }
 
     fn answer(&mut self, key: CallKey, message: Message, ctx: &mut ProcessContext<'_>) {
@@ -359,7 +359,7 @@ pub(super) fn on_call(
     // A command processes the rows that it carries, and at least one.
     let work = pending.fixed_work(requests.spec.replicas);
     let work = Work { received_rows: work.received_rows.max(1), ..work };
-    let prepaid = work.cpu_time(&requests.spec, ctx.entry_cost);
+    let prepaid = work.cpu_time(&requests.spec, ctx);
     if requests.must_prepay(&pending, prepaid) {
         let call = Rc::clone(&pending.call);
         let held = Held::Call(PendingCall { prepaid, ..pending });
