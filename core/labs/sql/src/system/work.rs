@@ -59,8 +59,9 @@ pub(crate) struct WorkQueue<T> {
 
 #[derive(Clone, Debug)]
 struct HeldResult<T> {
-    /// The time that remains to be charged after the current slice.
-    remaining: Duration,
+    /// The work that remains after the current slice. The simulator charges for the entries of a
+    /// message, so it is counted in those, and follows any change of the node's cost for an entry.
+    remaining_entries: u64,
     /// The time that has been charged, including the current slice.
     charged: Duration,
     /// The fixed cost of the request, which is charged before its rows.
@@ -85,15 +86,17 @@ impl<T> WorkQueue<T> {
         ctx: &mut ProcessContext<'_>,
     ) -> Option<T> {
         self.uncharged_nanos = self.uncharged_nanos.saturating_add(time.total_nanos());
-        let remaining = Duration(self.uncharged_nanos / NANOS_PER_MICRO);
-        if remaining < MIN_WORK {
+        let due = Duration(self.uncharged_nanos / NANOS_PER_MICRO);
+        if due < MIN_WORK {
             return Some(result);
         }
         self.uncharged_nanos %= NANOS_PER_MICRO;
         self.last_id += 1;
         let request_time = Duration(time.request_nanos / NANOS_PER_MICRO);
         let (charged, queued_at) = (Duration::ZERO, None);
-        let held = HeldResult { remaining, charged, request_time, priority, queued_at, result };
+        let remaining_entries = due.0.checked_div(ctx.entry_cost.0).unwrap_or(0);
+        let held =
+            HeldResult { remaining_entries, charged, request_time, priority, queued_at, result };
         self.pending.insert(self.last_id, held);
         self.resume(self.last_id, ctx)
     }
@@ -102,9 +105,7 @@ impl<T> WorkQueue<T> {
     /// the last one.
     pub(crate) fn resume(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<T> {
         let held = self.pending.get_mut(&id)?;
-        // The simulator charges for the entries of a message, so time is counted in those.
-        let remaining_entries = held.remaining.0.checked_div(ctx.entry_cost.0).unwrap_or(0);
-        if remaining_entries == 0 {
+        if held.remaining_entries == 0 {
             return self.pending.remove(&id).map(|held| held.result);
         }
         let waited = ctx.now.since(held.queued_at.replace(ctx.now).unwrap_or(ctx.now));
@@ -113,10 +114,9 @@ impl<T> WorkQueue<T> {
             Priority::Normal => (TIME_SLICE, held.charged >= held.request_time + LONG_WORK),
             Priority::Low => (low_priority_slice(ctx.message_cost, waited), true),
         };
-        let entries = (slice.0 / ctx.entry_cost.0).clamp(1, remaining_entries);
-        let time = Duration(entries * ctx.entry_cost.0);
-        held.remaining.0 -= time.0;
-        held.charged = held.charged + time;
+        let entries = (slice.0 / ctx.entry_cost.0.max(1)).clamp(1, held.remaining_entries);
+        held.remaining_entries -= entries;
+        held.charged = held.charged + Duration(entries * ctx.entry_cost.0);
         let admission = if yields { Admission::NEW_WORK } else { Admission::default() };
         ctx.send_with(ctx.id, Message::Work { id, entries }, admission);
         None

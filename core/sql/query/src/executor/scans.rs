@@ -117,13 +117,13 @@ fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: Pla
     }
 }
 
-/// Skips columns and literals, which are most of the nodes and concern no visitor.
 #[inline]
 fn visit_expr(expr: &PhysicalExpr, visit: PlanVisitor<'_>) {
+    visit(PlanPart::Expr(expr));
+    // Most nodes are leaves.
     if matches!(expr, Expr::Column(_) | Expr::Literal(_)) {
         return;
     }
-    visit(PlanPart::Expr(expr));
     if let Some(subquery) = expr.subquery() {
         visit_subquery(subquery, visit);
     }
