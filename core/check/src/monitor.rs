@@ -120,6 +120,7 @@ impl PropertyMonitor {
     /// The verdict, if it is already decided. `ended` is the end of the run, or `None` while the
     /// run continues. A run that has ended always has a verdict.
     #[must_use]
+    #[inline]
     pub fn decision(&self, ended: Option<TracePosition>) -> Option<Decision> {
         let decided = |holds: bool, event: TracePosition| {
             Some(Decision { holds, at: event.time, seq: event.seq })

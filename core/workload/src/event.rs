@@ -4,7 +4,7 @@
 //! with fixed tags, so that a new variant does not change the hashes of existing traces.
 
 use crate::{Isolation, Workload};
-use alloc::{collections::BTreeSet, format, rc::Rc, string::String, vec::Vec};
+use alloc::{format, rc::Rc, string::String, vec::Vec};
 use core::hash::{Hash, Hasher};
 use shardlab_base::{Duration, tagged};
 
@@ -57,14 +57,21 @@ pub struct Effects {
 /// The work that shards did for a statement or request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct RequestCost {
-    pub shards: BTreeSet<u16>,
+    /// The distinct shards, in ascending order.
+    pub shards: smallvec::SmallVec<u16, 8>,
     pub rows_read: u64,
     pub rows_written: u64,
 }
 
 impl RequestCost {
+    pub fn add_shard(&mut self, shard: u16) {
+        if let Err(position) = self.shards.binary_search(&shard) {
+            self.shards.insert(position, shard);
+        }
+    }
+
     pub(crate) fn add(&mut self, other: &Self) {
-        self.shards.extend(&other.shards);
+        other.shards.iter().for_each(|shard| self.add_shard(*shard));
         self.rows_read += other.rows_read;
         self.rows_written += other.rows_written;
     }

@@ -24,7 +24,7 @@ use core::ops::RangeInclusive;
 use shardlab_base::{Rng, Time};
 use shardlab_sql::{Dialect, Value};
 
-const TYPICAL_STATEMENT_BYTES: usize = 256;
+const TYPICAL_STATEMENT_BYTES: usize = 1_024;
 
 /// A row of a statement's result.
 pub(crate) type Row = Rc<[Value]>;

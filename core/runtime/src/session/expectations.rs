@@ -214,19 +214,24 @@ impl ExpectationChecker {
         }
     }
 
+    /// Evaluates the tracker at `index`, unless it is decided or not due. That is true of most.
+    #[inline]
+    fn observe_expectation(&mut self, source: &MetricSource<'_>, index: usize, seq: u32) {
+        let Tracker { monitor, pacer, .. } = &mut self.trackers[index];
+        // End-of-run expectations are evaluated only in `verdicts`.
+        let is_open = monitor.operator() != TemporalOperator::AtEnd
+            && monitor.decision(/* ended */ None).is_none();
+        if is_open && !pacer.skips(source.now) {
+            self.evaluate_tracker(source, index, seq);
+        }
+    }
+
     /// Evaluates the assertion of the tracker at `index` and, if the result counts as evidence,
     /// passes it to the tracker's monitors.
-    fn observe_expectation(&mut self, source: &MetricSource<'_>, index: usize, seq: u32) {
+    fn evaluate_tracker(&mut self, source: &MetricSource<'_>, index: usize, seq: u32) {
         let tracker = &mut self.trackers[index];
         let Tracker { monitor, optimistic_monitor, pacer, .. } = tracker;
         let operator = monitor.operator();
-        // End-of-run expectations are evaluated only in `verdicts`.
-        if operator == TemporalOperator::AtEnd || monitor.decision(/* ended */ None).is_some() {
-            return;
-        }
-        if pacer.skips(source.now) {
-            return;
-        }
         let mut expectations = source.scenario.expectations.iter().chain(&*self.implicit);
         let Some(Expectation { assertion, .. }) = expectations.nth(tracker.expectation_index)
         else {

@@ -42,12 +42,23 @@ impl Table {
         memory: &MemoryBudget,
     ) -> SqlResult<Row> {
         let mut new = Row::from(old);
-        let row = Rc::make_mut(&mut new);
+        self.update_in_place(Rc::make_mut(&mut new), positions, values, settings, memory)?;
+        Ok(new)
+    }
+
+    /// Like `updated_row`, for a caller that has a copy of the old row already.
+    pub fn update_in_place(
+        &self,
+        row: &mut [Value],
+        positions: &[usize],
+        values: &[Value],
+        settings: &Settings,
+        memory: &MemoryBudget,
+    ) -> SqlResult<()> {
         for (position, value) in positions.iter().zip(values) {
             row[*position] = value.clone();
         }
-        self.validate_in_place(row, |position| positions.contains(&position), settings, memory)?;
-        Ok(new)
+        self.validate_in_place(row, |position| positions.contains(&position), settings, memory)
     }
 
     /// The error for a value that is not an integer in the column that aliases the row ID.

@@ -20,7 +20,7 @@ use super::{
     Change, KeyValues, LockRequest, LockStatus, LockTarget, Receipt, SchemaOp, ShardRequest,
     ShardResponse, ShardStore, SharedChange, TableWrite,
 };
-use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, restart_error};
+use crate::txn::{Outcome, Timestamp, TxnContext, TxnId, TxnRef, restart_error};
 use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -30,6 +30,7 @@ use shardlab_sql_query::statistics::{RowCounts, TableRowCount};
 use shardlab_sql_query::storage::row_id;
 use shardlab_sql_value::error::protocol_error;
 use shardlab_sql_value::{Row, SqlError, SqlResult, SqlState, Value};
+use smallvec::SmallVec;
 
 /// The side effects of a command, for cost accounting and checkers.
 #[derive(Clone, Debug, Default, PartialEq, Hash)]
@@ -40,9 +41,9 @@ pub struct Effects {
     /// The writes that the command committed.
     pub changes: Vec<SharedChange>,
     /// The rows that a pushed-down UPDATE computed and left uncommitted. No request contains them.
-    pub uncommitted_rows: Vec<Row>,
+    pub uncommitted_rows: SmallVec<Row, 1>,
     /// The row locks that the command was granted.
-    pub locks: Vec<RowLock>,
+    pub locks: SmallVec<RowLock, 1>,
     /// Leaves the three lists empty, so that a caller without checkers does not pay for them.
     pub(super) skips_lists: bool,
 }
@@ -314,7 +315,28 @@ impl ShardStore {
         wait: bool,
         effects: &mut Effects,
     ) -> LockStatus {
-        let (id, LockRequest { target, mode, seq, is_for_write }) = (context.txn.id, lock);
+        let LockRequest { target, seq, is_for_write, .. } = lock;
+        let blockers = self.acquire(context, lock, wait, effects);
+        let change = match target {
+            LockTarget::Row { row_id, table } => self.concurrent_change(context, table, *row_id),
+            LockTarget::Key { .. } | LockTarget::Feed(_) => None,
+        };
+        // A concurrently changed row may fail its recheck, and then stays locked but unwritten.
+        if *is_for_write && blockers.is_empty() && change.is_none() {
+            self.txn_mut(context).write_locks.entry(target.clone()).or_insert(*seq);
+        }
+        LockStatus { blockers, change }
+    }
+
+    /// The part of `lock` that concerns the lock table. Returns the transactions in the way.
+    pub(super) fn acquire(
+        &mut self,
+        context: &TxnContext,
+        lock: &LockRequest,
+        wait: bool,
+        effects: &mut Effects,
+    ) -> Vec<TxnRef> {
+        let (id, LockRequest { target, mode, seq, .. }) = (context.txn.id, lock);
         let blockers =
             self.state.locks.try_acquire(id, target, *mode, *seq).err().unwrap_or_default();
         if wait && !blockers.is_empty() {
@@ -327,15 +349,7 @@ impl ShardStore {
             let table = Rc::clone(table);
             effects.locks.push(RowLock { table, row_id: *row_id, mode: *mode, seq: *seq });
         }
-        let change = match target {
-            LockTarget::Row { row_id, table } => self.concurrent_change(context, table, *row_id),
-            LockTarget::Key { .. } | LockTarget::Feed(_) => None,
-        };
-        // A concurrently changed row may fail its recheck, and then stays locked but unwritten.
-        if *is_for_write && blockers.is_empty() && change.is_none() {
-            self.txn_mut(context).write_locks.entry(target.clone()).or_insert(*seq);
-        }
-        LockStatus { blockers: self.txn_refs(&blockers), change }
+        self.txn_refs(&blockers)
     }
 
     /// Locks the unique keys of the new rows. Returns false if any is locked or already exists.

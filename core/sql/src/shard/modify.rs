@@ -74,30 +74,34 @@ impl Modification {
         }
     }
 
-    /// Computes the write for one target row, and adds the row's results to `receipt`.
+    /// Computes the write for one target row, and adds the row's results to `receipt`. An UPDATE
+    /// overwrites the old values in `row`.
     fn apply_to(
         &self,
-        row: &Row,
+        row: &mut Row,
         context: &TxnContext,
         storage: RowStorage,
         receipt: &mut Receipt,
         memory: &MemoryBudget,
     ) -> SqlResult<RowWrite> {
-        let (old, rest) = row.split_at(self.row_id_position + 1);
-        let (values, joined) = rest.split_at(self.assigned.as_ref().map_or(0, Vec::len));
+        let (row_id, width) = (self.row_id(row), self.row_id_position + 1);
+        if self.returns_images {
+            receipt.images.push(row[..width].into());
+        }
         let write = match &self.assigned {
             Some(positions) => {
-                let new =
-                    self.table.updated_row(old, positions, values, &context.settings, memory)?;
+                let (stored, values) = Rc::make_mut(row).split_at_mut(width);
+                self.table.update_in_place(stored, positions, values, &context.settings, memory)?;
                 RowWrite::Put(match storage {
-                    RowStorage::Shared => self.interner.intern(new),
-                    RowStorage::Packed => new,
+                    RowStorage::Shared => self.interner.intern(row_id, stored),
+                    RowStorage::Packed => Row::from(&*stored),
                 })
             }
             None => RowWrite::Delete,
         };
+        let own = &row[..width];
+        let joined = &row[width + self.assigned.as_ref().map_or(0, Vec::len)..];
         if let Some(exprs) = &self.returning {
-            let own = write.row().map_or(old, |new| new);
             let input =
                 if joined.is_empty() { Cow::Borrowed(own) } else { [own, joined].concat().into() };
             let meter = context.settings.meter_within(memory);
@@ -105,10 +109,9 @@ impl Modification {
             let values = exprs.iter().map(|expr| executor.evaluate(expr, &input));
             let returned = Row::from(&values.collect::<SqlResult<SmallVec<Value, 4>>>()?[..]);
             memory.charge(row_bytes(&returned))?;
-            receipt.returned.push(ReturnedRow { row_id: self.row_id(row), values: returned });
+            receipt.returned.push(ReturnedRow { row_id, values: returned });
         }
         if self.returns_images {
-            receipt.images.push(old.into());
             receipt.images.extend(write.row().cloned());
         }
         Ok(write)
@@ -131,6 +134,7 @@ impl ShardStore {
         self.check_rows_not_held(context, &table, rows.iter().map(|row| modification.row_id(row)))?;
         // Lock the rows, and collect the IDs of those that have changed since the snapshot.
         let mut changed = Vec::new();
+        let has_changes = self.changes_after(&table, context.conflict_snapshot).next().is_some();
         effects.reserve_locks(rows.len());
         let target = |row: &Row| LockTarget::Row {
             row_id: modification.row_id(row),
@@ -139,8 +143,17 @@ impl ShardStore {
         for (position, row) in rows.iter().enumerate() {
             let request =
                 LockRequest { target: target(row), mode, seq: context.seq, is_for_write: false };
-            let status =
-                self.lock(context, &request, /* wait */ modification.is_single_shard, effects);
+            let status = LockStatus {
+                blockers: self.acquire(
+                    context,
+                    &request,
+                    /* wait */ modification.is_single_shard,
+                    effects,
+                ),
+                change: has_changes
+                    .then(|| self.concurrent_change(context, &table, modification.row_id(row)))
+                    .flatten(),
+            };
             if let Some(response) = modification.interruption(&status) {
                 // The rows so far stay locked but unwritten, so others must learn of the intention.
                 let locked = rows[..position]
@@ -157,7 +170,7 @@ impl ShardStore {
         if !changed.is_empty() {
             self.recheck_targets(context, modification, &mut rows, &changed, effects)?;
         }
-        self.write_targets(context, modification, &rows, effects)
+        self.write_targets(context, modification, &mut rows, effects)
     }
 
     /// Replaces the `changed` rows among `rows` with the result of the query on their latest
@@ -187,7 +200,7 @@ impl ShardStore {
         &mut self,
         context: &TxnContext,
         modification: &Modification,
-        rows: &[Row],
+        rows: &mut [Row],
         effects: &mut Effects,
     ) -> SqlResult<ShardResponse> {
         let table = self.shared_name(&modification.table.name);
@@ -197,7 +210,7 @@ impl ShardStore {
         }
         let memory = self.memory_allowance(context);
         let mut write = TableWrite { table, rows: Vec::with_capacity(rows.len()) };
-        for (position, row) in rows.iter().enumerate() {
+        for (position, row) in rows.iter_mut().enumerate() {
             report_write_progress(context.settings.budget, position)?;
             write.rows.push(RowWriteEntry {
                 row_id: modification.row_id(row),

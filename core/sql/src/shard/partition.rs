@@ -320,7 +320,7 @@ impl TablePartition {
         Ok(self.own_index_range(index, prefix, low, high)?.chain(children.into_iter().flatten()))
     }
 
-    fn own_index_range<'p>(
+    pub(super) fn own_index_range<'p>(
         &'p self,
         index: usize,
         prefix: &'p [Value],

@@ -16,7 +16,6 @@ use alloc::borrow::Cow;
 use alloc::boxed::Box;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
-use alloc::string::String;
 use alloc::vec::Vec;
 use core::cell::OnceCell;
 use core::ops::Range;
@@ -27,6 +26,7 @@ use shardlab_sql_query::storage::{
 };
 use shardlab_sql_query::time_partitions::ALL_PARTITIONS;
 use shardlab_sql_value::{Row, SqlResult, Value};
+use smallvec::SmallVec;
 
 /// Versions that replace the latest committed ones, by row ID. `None` hides the row.
 pub(super) type RowOverrides<'r> = BTreeMap<i64, Option<Cow<'r, Row>>>;
@@ -54,9 +54,9 @@ impl Overlay {
     }
 }
 
-/// Overlays by table name.
+/// The overlays of a statement's tables.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Overlays(BTreeMap<String, OverlaidTable>);
+pub(super) struct Overlays(SmallVec<OverlaidTable, 2>);
 
 #[derive(Clone, Debug)]
 struct OverlaidTable {
@@ -67,7 +67,11 @@ struct OverlaidTable {
 
 impl Overlays {
     pub(super) fn contains(&self, table: &str) -> bool {
-        self.0.contains_key(table)
+        self.get(table).is_some()
+    }
+
+    fn get(&self, table: &str) -> Option<&OverlaidTable> {
+        self.0.iter().find(|overlaid| overlaid.overlay.partition.table().name == table)
     }
 
     /// Adds the overlay for a table. `own_writes` is the transaction's cached overlay, whose rows
@@ -84,7 +88,7 @@ impl Overlays {
                 Rc::make_mut(&mut overlay).set(*row_id, row.as_deref());
             }
         }
-        self.0.insert(table.name.clone(), OverlaidTable { overlay, chunks: OnceCell::new() });
+        self.0.push(OverlaidTable { overlay, chunks: OnceCell::new() });
     }
 }
 
@@ -124,7 +128,7 @@ impl<'s> ReadView<'s> {
         Some(TableReadView {
             time_range: ALL_PARTITIONS,
             partition,
-            overlay: self.overlays.0.get(table).map(|overlaid| &*overlaid.overlay),
+            overlay: self.overlays.get(table).map(|overlaid| &*overlaid.overlay),
         })
     }
 }
@@ -143,7 +147,7 @@ impl RowSource for ReadView<'_> {
 
     fn chunks(&self, table: &str) -> Option<&[Rc<Chunk>]> {
         let base = self.store.partition(table)?.chunks()?;
-        let Some(OverlaidTable { overlay, chunks }) = self.overlays.0.get(table) else {
+        let Some(OverlaidTable { overlay, chunks }) = self.overlays.get(table) else {
             return Some(base);
         };
         // During a recheck, the visible rows depend on the role of the scan.
@@ -185,7 +189,14 @@ fn merge_scan<'r, K: Ord + 'r>(
             return Ok(RowFlow::Stop);
         }
     }
-    for (_, row) in overlaid {
+    visit_all(overlaid, visit)
+}
+
+fn visit_all<'r, K>(
+    entries: impl Iterator<Item = (K, Cow<'r, StoredRow>)>,
+    visit: RowVisitor<'_>,
+) -> SqlResult<RowFlow> {
+    for (_, row) in entries {
         if visit(&row)? == RowFlow::Stop {
             return Ok(RowFlow::Stop);
         }
@@ -214,12 +225,7 @@ impl TableReadView<'_> {
                 visit,
             );
         }
-        for (_, row) in base {
-            if visit(&row)? == RowFlow::Stop {
-                return Ok(RowFlow::Stop);
-            }
-        }
-        Ok(RowFlow::Continue)
+        visit_all(base, visit)
     }
 }
 
@@ -240,17 +246,14 @@ impl TableScan for TableReadView<'_> {
         high: Option<&Value>,
         visit: RowVisitor<'_>,
     ) -> SqlResult<RowFlow> {
+        // A lookup is so short that setting up the general iterator would be much of its cost.
+        if self.overlay.is_none() && self.partition.table().time_partitions.is_none() {
+            return visit_all(self.partition.own_index_range(index, prefix, low, high)?, visit);
+        }
         let base =
             self.partition.pruned_index_range(self.time_range.clone(), index, prefix, low, high)?;
-        if let Some(overlay) = self.overlay {
-            let overlaid = overlay.partition.index_range(index, prefix, low, high)?;
-            return merge_scan(base, overlaid, &overlay.hidden_row_ids, visit);
-        }
-        for (_, row) in base {
-            if visit(&row)? == RowFlow::Stop {
-                return Ok(RowFlow::Stop);
-            }
-        }
-        Ok(RowFlow::Continue)
+        let Some(overlay) = self.overlay else { return visit_all(base, visit) };
+        let overlaid = overlay.partition.index_range(index, prefix, low, high)?;
+        merge_scan(base, overlaid, &overlay.hidden_row_ids, visit)
     }
 }

@@ -12,7 +12,6 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use core::cell::RefCell;
 use core::fmt;
-use shardlab_sql_query::storage::row_id;
 use shardlab_sql_value::memory::row_bytes;
 use shardlab_sql_value::{Row, Value};
 
@@ -25,19 +24,20 @@ const MAX_ROW_BYTES: u64 = 4_096;
 pub(crate) struct RowInterner(Rc<RefCell<BTreeMap<i64, Row>>>);
 
 impl RowInterner {
-    /// Returns `row`, or an identical row that is already in memory.
-    pub(super) fn intern(&self, row: Row) -> Row {
+    /// Returns a row with these values, which is an identical one in memory if possible.
+    pub(super) fn intern(&self, row_id: i64, values: &[Value]) -> Row {
         let mut rows = self.0.borrow_mut();
-        if let Some(cached) = rows.get(&row_id(&row))
-            && Value::are_identical(cached, &row)
+        if let Some(cached) = rows.get(&row_id)
+            && Value::are_identical(cached, values)
         {
             return Rc::clone(cached);
         }
+        let row = Row::from(values);
         if row_bytes(&row) <= MAX_ROW_BYTES {
             if rows.len() == MAX_ROWS {
                 rows.clear();
             }
-            rows.insert(row_id(&row), Rc::clone(&row));
+            rows.insert(row_id, Rc::clone(&row));
         }
         row
     }
@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn shares_identical_rows_but_not_merely_equal_ones() {
         let interner = RowInterner::default();
-        let intern = |value| interner.intern(Row::from([value, Value::Integer(7)]));
+        let intern = |value| interner.intern(7, &[value, Value::Integer(7)]);
         let first = intern(Value::Real(0.0));
         assert!(Rc::ptr_eq(&first, &intern(Value::Real(0.0))));
         assert!(!Rc::ptr_eq(&first, &intern(Value::Real(-0.0))));

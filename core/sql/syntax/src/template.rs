@@ -158,15 +158,22 @@ impl Template {
 
 fn is_operator(lexeme: &str) -> bool {
     matches!(
-        lexeme,
-        "=" | "<>" | "!=" | "<" | "<=" | ">" | ">=" | "+" | "-" | "*" | "/" | "%" | "||"
+        lexeme.as_bytes(),
+        [b'=' | b'<' | b'>' | b'+' | b'-' | b'*' | b'/' | b'%']
+            | b"<>"
+            | b"!="
+            | b"<="
+            | b">="
+            | b"||"
     )
 }
 
 /// Whether an expression begins after `lexeme`. After a type's name, as in `date '2020-01-01'`, it
 /// has begun already.
 fn precedes_operand(lexeme: &str) -> bool {
-    is_operator(lexeme) || matches!(lexeme, "(" | ",") || is_any(lexeme, &OPERAND_KEYWORDS)
+    is_operator(lexeme)
+        || matches!(lexeme.as_bytes(), b"(" | b",")
+        || is_any(lexeme, &OPERAND_KEYWORDS)
 }
 
 /// Follows the tokens of a statement, to tell which constants may become slots.
@@ -188,6 +195,8 @@ fn is_any(word: &str, keywords: &[&str]) -> bool {
 impl SlotContext {
     fn advance(&mut self, token: &Token, lexeme: &str, previous_word: &str) {
         match token.kind {
+            // Many words are the names of columns, and none of these keywords has an underscore.
+            TokenKind::Word if lexeme.as_bytes().contains(&b'_') => {}
             TokenKind::Word => {
                 self.is_past_plan |= is_any(lexeme, &["returning", "conflict", "duplicate"]);
                 self.allows_slots |= is_any(lexeme, &["where", "set", "values", "on", "having"]);

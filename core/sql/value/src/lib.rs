@@ -197,7 +197,16 @@ impl Value {
     /// The size that the simulator assumes for sending the value. Text and byte strings include a
     /// four-byte length.
     #[must_use]
+    #[inline]
     pub fn size_bytes(&self) -> u64 {
+        match self {
+            Self::Integer(_) => 8,
+            Self::Text(text) => text.len() as u64 + 4,
+            _ => self.size_bytes_of_any_type(),
+        }
+    }
+
+    fn size_bytes_of_any_type(&self) -> u64 {
         match self {
             Self::Null | Self::Boolean(_) => 1,
             Self::Date(_) | Self::Float4(_) | Self::Enum(_) => 4,

@@ -125,7 +125,7 @@ impl StatementCost {
     /// Adds a request to `totals`. A row that an UPDATE or DELETE scans and then changes counts
     /// only as written.
     pub(crate) fn add_to_totals(&mut self, slot: &RequestSlot) {
-        self.totals.shards.insert(slot.call.shard.0);
+        self.totals.add_shard(slot.call.shard.0);
         let Some(reply) = &slot.reply else { return };
         let (processed, written) = match (&slot.call.request, &reply.response) {
             (ShardRequest::Modify(_), ShardResponse::Receipt(receipt)) => {

@@ -122,7 +122,8 @@ impl DistributedPlan {
         Some(Self {
             stages,
             root,
-            explain: self.explain.clone(),
+            // Plans are not cached while their EXPLAIN trees are wanted.
+            explain: Default::default(),
             async_indexes: self.async_indexes.clone(),
             size_bytes: self.size_bytes,
             shard_choices: Vec::new(),

@@ -408,6 +408,10 @@ impl<'r> Executor<'r> {
             let bytes = row_bytes(row.values);
             self.charge_memory(bytes)?;
             allowance.charge(bytes)?;
+            // A result of more than a few rows skips a step of the vector's growth.
+            if rows.len() == 4 {
+                rows.reserve(12);
+            }
             rows.push(row.materialize());
             SqlResult::Ok(())
         };

@@ -22,41 +22,50 @@ enum PlanPart<'p> {
     Expr(&'p PhysicalExpr),
 }
 
-type PlanVisitor<'v> = &'v mut dyn FnMut(PlanPart<'_>);
+type PlanVisitor<'v, 'f> = &'v mut Visitor<'f>;
+
+struct Visitor<'f> {
+    on_part: &'f mut dyn FnMut(PlanPart<'_>),
+    /// Columns and literals are most of the nodes, and a search for scans can skip them.
+    needs_leaves: bool,
+}
 
 impl PhysicalPlan {
     /// Visits every table scan, including those in subqueries.
     pub fn for_each_scan(&self, visit: ScanVisitor<'_>) {
-        self.visit_parts(&[], &mut |part| {
+        let on_part = &mut |part: PlanPart<'_>| {
             if let PlanPart::Scan(table, _, filter) = part {
                 visit(table, filter);
             }
-        });
+        };
+        self.visit_parts(&[], &mut Visitor { on_part, needs_leaves: false });
     }
 
     /// Visits every expression and subexpression, including those in subqueries.
     pub(crate) fn for_each_expr(&self, visit: &mut dyn FnMut(&PhysicalExpr)) {
-        self.visit_parts(&[], &mut |part| {
+        let on_part = &mut |part: PlanPart<'_>| {
             if let PlanPart::Expr(expr) = part {
                 visit(expr);
             }
-        });
+        };
+        self.visit_parts(&[], &mut Visitor { on_part, needs_leaves: true });
     }
 
     /// Visits the table and the access path of every scan, including those in subqueries.
     pub fn for_each_access(&self, visit: &mut dyn FnMut(&str, &AccessPath)) {
-        self.visit_parts(&[], &mut |part| {
+        let on_part = &mut |part: PlanPart<'_>| {
             if let PlanPart::Scan(table, access, _) = part {
                 visit(table, access);
             }
-        });
+        };
+        self.visit_parts(&[], &mut Visitor { on_part, needs_leaves: false });
     }
 
     /// `filter` holds the conditions of the parent operator, if that is a filter.
-    fn visit_parts(&self, filter: &[PhysicalExpr], visit: PlanVisitor<'_>) {
+    fn visit_parts(&self, filter: &[PhysicalExpr], visit: PlanVisitor<'_, '_>) {
         match self {
             Self::Scan(table, access, _) => {
-                visit(PlanPart::Scan(table, access, filter));
+                (visit.on_part)(PlanPart::Scan(table, access, filter));
                 if let AccessPath::Index { ranges, .. } = access {
                     for range in ranges {
                         visit_exprs(
@@ -111,19 +120,21 @@ impl PhysicalPlan {
     }
 }
 
-fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: PlanVisitor<'_>) {
+fn visit_exprs<'e>(exprs: impl IntoIterator<Item = &'e PhysicalExpr>, visit: PlanVisitor<'_, '_>) {
     for expr in exprs {
         visit_expr(expr, visit);
     }
 }
 
 #[inline]
-fn visit_expr(expr: &PhysicalExpr, visit: PlanVisitor<'_>) {
-    visit(PlanPart::Expr(expr));
-    // Most nodes are leaves.
-    if matches!(expr, Expr::Column(_) | Expr::Literal(_)) {
-        return;
+fn visit_expr(expr: &PhysicalExpr, visit: PlanVisitor<'_, '_>) {
+    if visit.needs_leaves || !matches!(expr, Expr::Column(_) | Expr::Literal(_)) {
+        visit_tree(expr, visit);
     }
+}
+
+fn visit_tree(expr: &PhysicalExpr, visit: PlanVisitor<'_, '_>) {
+    (visit.on_part)(PlanPart::Expr(expr));
     if let Some(subquery) = expr.subquery() {
         visit_subquery(subquery, visit);
     }
@@ -131,7 +142,7 @@ fn visit_expr(expr: &PhysicalExpr, visit: PlanVisitor<'_>) {
 }
 
 /// A materialized subquery is a stage of its own, and so is not part of this plan.
-fn visit_subquery(subquery: &SubPlan, visit: PlanVisitor<'_>) {
+fn visit_subquery(subquery: &SubPlan, visit: PlanVisitor<'_, '_>) {
     if let SubPlan::Correlated { plan, .. } = subquery {
         plan.visit_parts(&[], visit);
     }
@@ -147,11 +158,12 @@ pub fn has_subquery(expr: &PhysicalExpr) -> bool {
 /// Whether evaluating `expr` may call a volatile function, including in a correlated subquery.
 pub(super) fn is_volatile(expr: &PhysicalExpr) -> bool {
     let mut found = false;
-    visit_exprs([expr], &mut |part| {
+    let on_part = &mut |part: PlanPart<'_>| {
         if let PlanPart::Expr(subexpression) = part {
             found = found || has_volatile_call(subexpression);
         }
-    });
+    };
+    visit_exprs([expr], &mut Visitor { on_part, needs_leaves: true });
     found
 }
 

@@ -129,6 +129,13 @@ fn symbol(bytes: &[u8], syntax: Syntax) -> usize {
 
 /// The operator or punctuation mark that `text` spells, if the syntax has it.
 pub(crate) fn known_symbol(text: &str, syntax: Syntax) -> Option<&'static str> {
+    match text.as_bytes() {
+        b"(" => return Some("("),
+        b")" => return Some(")"),
+        b"," => return Some(","),
+        b"=" => return Some("="),
+        _ => {}
+    }
     // Comparing the first byte rules out most symbols without a call to compare the rest.
     let first = text.as_bytes().first();
     let common = SYMBOLS

@@ -123,27 +123,23 @@ impl AuditScopes {
         self.note_filled_tables(epoch);
     }
 
-    pub(super) fn on_write(&mut self, change: &Change, epoch: &Epoch) {
-        if let Some(versions) = epoch.tables.get(&*change.table) {
-            self.filled.extend(changed_relations(change, &versions.table));
-        }
+    pub(super) fn on_write(&mut self, change: &Change, table: &Table) {
+        self.filled.extend(changed_relations(change, table));
     }
 
-    pub(super) fn on_traffic_write(&mut self, change: &Change, epoch: &Epoch) {
-        let Some(versions) = epoch.tables.get(&*change.table) else { return };
-        for relation in changed_relations(change, &versions.table) {
-            self.changed.entry(relation).or_default().add(change, &versions.table);
+    pub(super) fn on_traffic_write(&mut self, change: &Change, table: &Table) {
+        for relation in changed_relations(change, table) {
+            self.changed.entry(relation).or_default().add(change, table);
         }
     }
 
     /// Notes a write by a migration that copies the column `source`.
-    pub(super) fn on_backfill(&mut self, change: &Change, source: &str, epoch: &Epoch) {
-        let Some(versions) = epoch.tables.get(&*change.table) else { return };
-        let copies_traffic = changed_relations(change, &versions.table)
+    pub(super) fn on_backfill(&mut self, change: &Change, source: &str, table: &Table) {
+        let copies_traffic = changed_relations(change, table)
             .filter_map(|relation| self.changed.get(&relation))
             .any(|writes| writes.updated_columns.contains(source));
         if copies_traffic {
-            self.on_traffic_write(change, epoch);
+            self.on_traffic_write(change, table);
         }
     }
 

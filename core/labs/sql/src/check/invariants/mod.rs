@@ -398,21 +398,35 @@ impl Checkers {
         let writer = if is_workload { Writer::Workload } else { Writer::Other(&txn.client) };
         let writes_for_requests =
             !effects.changes.is_empty() && self.writes_for_requests(&txn.client);
-        for change in
-            effects.changes.iter().filter(|change| change.before.as_ref() != change.after.row())
+        for changes in effects.changes.chunk_by(|left, right| Rc::ptr_eq(&left.table, &right.table))
         {
-            let table = self.commits.history.current.catalog.tables.get(&*change.table);
-            let change = &*table.map_or(Cow::Borrowed(&**change), |table| change.upgraded(table));
-            self.workload.on_write(meta.seq, meta.at, &change.table, writer);
-            if let Some(source) = &migrated_column {
-                self.audit_scopes.on_backfill(change, source, &self.commits.history.current);
-            } else if writes_for_requests {
-                self.has_request_changed_rows |= is_workload;
-                self.workload.on_traffic_write();
-                self.audit_scopes.on_traffic_write(change, &self.commits.history.current);
+            let (name, epoch) = (&*changes[0].table, &self.commits.history.current);
+            let table = epoch.catalog.tables.get(name).cloned();
+            let audited = epoch.tables.get(name).map(|versions| Rc::clone(&versions.table));
+            let effective =
+                changes.iter().filter(|change| change.before.as_ref() != change.after.row());
+            for (position, change) in effective.enumerate() {
+                let change = &*table
+                    .as_ref()
+                    .map_or(Cow::Borrowed(&**change), |table| change.upgraded(table));
+                let is_for_request = migrated_column.is_none() && writes_for_requests;
+                if position == 0 {
+                    self.workload.on_write(meta.seq, meta.at, name, writer);
+                    if is_for_request {
+                        self.has_request_changed_rows |= is_workload;
+                        self.workload.on_traffic_write();
+                    }
+                }
+                if let Some(audited) = &audited {
+                    if let Some(source) = &migrated_column {
+                        self.audit_scopes.on_backfill(change, source, audited);
+                    } else if is_for_request {
+                        self.audit_scopes.on_traffic_write(change, audited);
+                    }
+                    self.audit_scopes.on_write(change, audited);
+                }
+                self.divert(diversion::shown_by(change, &self.commits.history.current.catalog));
             }
-            self.audit_scopes.on_write(change, &self.commits.history.current);
-            self.divert(diversion::shown_by(change, &self.commits.history.current.catalog));
         }
         let decision =
             effects.ended.map_or(Ok(()), |outcome| self.prepared.on_ended(txn.id, outcome));

@@ -22,7 +22,7 @@ pub use status::TRANSACTION_LOST;
 
 use crate::parts::{Call, Caller, ClientId, Deployment, Host, Output};
 use crate::system::config::ClusterConfig;
-use crate::system::event::StatementOutcome;
+use crate::system::event::{StatementOutcome, StatementResult};
 use crate::system::machine::ProcessContext;
 use crate::{Message, Process, Request, SqlEvent, Timer};
 use alloc::collections::BTreeMap;
@@ -33,6 +33,7 @@ use held_ddl::{CATALOG_SESSION, HeldDdl};
 use pool::{Completion, Pool};
 use scripts::Script;
 use shardlab_base::machine::Input;
+use shardlab_sql::Reply;
 use shardlab_sql::metadata::Metadata;
 use shardlab_workload::ADMIN_CLIENT;
 use shardlab_workload::{Action, Traffic, TrafficEvent, TrafficSpec, WorkloadChange};
@@ -243,7 +244,16 @@ impl Clients {
         outcome: &StatementOutcome,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let result = outcome.to_sql_result();
+        let result = match (self.callers.get(session), &outcome.result) {
+            // The workload reads columns by position, so their names are not copied.
+            (Some(Caller::Workload(_)), StatementResult::Done(reply)) => Ok(Reply {
+                rows: reply.rows.clone(),
+                command_tag: reply.command_tag.clone(),
+                traffic: reply.traffic,
+                ..Reply::default()
+            }),
+            _ => outcome.to_sql_result(),
+        };
         // The checkers compare what clients are told with what the shards did.
         if result.is_ok() && outcome.trace.commit.is_some() {
             ctx.trace(SqlEvent::Acknowledged(Rc::new(outcome.trace.clone())));
