@@ -164,7 +164,7 @@ fn main() {
 fn no_count_has_grown_by_a_tenth() {
     // Lower these after an improvement.
     let recorded =
-        Counts { transactions: 1_965.0, plans: 0.22, events: 217.5, allocations: 1_649.0 };
+        Counts { transactions: 1_965.0, plans: 0.155, events: 171.8, allocations: 1_190.0 };
     let counts = per_transaction();
     assert!(counts.plans < 1.1 * recorded.plans, "{counts:?}");
     assert!(counts.events < 1.1 * recorded.events, "{counts:?}");

@@ -176,6 +176,5 @@ fn the_sql_preset_rewards_good_designs() {
             median_time(session, &join)
         });
         assert!(colocated < shipped, "seed {seed}: co-located {colocated}, shipped {shipped}");
-        eprintln!("XX {scan} {scatter} {by_key} {colocated} {shipped}");
     });
 }

@@ -8,7 +8,7 @@ use shardlab_lab_sql::{Process, Spec};
 use shardlab_runtime::scenario::{self, Command, Scenario, When};
 use shardlab_testkit::files;
 
-/// The CPU times per message and per row that a scenario may restate for its faster nodes.
+/// The CPU times per message and per row that are too near the defaults to need a mention.
 const DEFAULT_COSTS: [Duration; 2] = [Duration::micros(20), Duration::micros(1)];
 
 /// The comment that precedes the expectations for a load or size that needs no cure.
