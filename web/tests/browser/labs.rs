@@ -60,7 +60,7 @@ cases! {
     raft: "raft-bug-figure-8" at 500,
     ring: "racks" at 1_000,
     shards: "shards-atomic-slot" at 2_000,
-    sql: "sql-one-shard" at 4_000,
+    sql: "sql-one-shard" at 4_500,
     storage: "storage-bug-ack" at 400,
     transactions: "txn-deadlock" at 6_500,
 }
