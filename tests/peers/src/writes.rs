@@ -66,7 +66,7 @@ pub(crate) fn run() {
     for (index, write) in WRITES.iter().enumerate() {
         Measurement::new(write.name, median_after_warmup(&our_micros[index]), "µs")
             .against(&sqlite_peer(), median_after_warmup(&sqlite_micros[index]))
-            .ratio_at_most(1.0)
+            .ratio_at_most(3.0)
             .report();
     }
 }

@@ -51,7 +51,7 @@ pub(super) fn tpcc(dist: &Path) -> Result<(), String> {
         return Err(format!("expected four numbers from the page, found {result}"));
     };
     Measurement::new("Simulated time played", simulated, "s").at_least(60.0).report();
-    Measurement::new("Speed", simulated / real, SPEED_UNIT).at_least(1.0).report();
+    Measurement::new("Speed", simulated / real, SPEED_UNIT).at_least(4.0).report();
     // Arrivals are random, and TPC-C rolls back 1% of new orders.
     Measurement::new("Commits per simulated second", commits / simulated, "")
         .at_least(190.0)

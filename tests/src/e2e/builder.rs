@@ -11,7 +11,7 @@ pub(super) fn builds_breaks_and_shares_a_sql_cluster(
     let lab = open_preset(ctx, "sql")?;
     increase(&lab, "Shards", "6")?;
     increase(&lab, "Machines", "5")?;
-    increase(&lab, "Gateways", "3")?;
+    increase(&lab, "Clients", "128")?;
     window.click("[data-role=play]")?;
     window.find("[data-role=cluster-picture][data-shards='6'][data-down='0']")?;
     window.click("[data-role=toggle-console]")?;

@@ -194,3 +194,22 @@ fn retained_entries_avoid_snapshot() {
         );
     }
 }
+
+#[test]
+fn a_busy_leader_announces_a_commit_with_its_next_heartbeat() {
+    let mut net = TestNetwork::with_config(3, |config| config.piggybacks_commits = true);
+    net.elect(0);
+    let commit_one = |net: &mut TestNetwork| {
+        net.propose(/* node */ 0, /* command */ 1).unwrap();
+        net.deliver_all();
+        net.commit_index(0) - net.commit_index(1)
+    };
+    for _ in 0..20 {
+        assert_eq!(commit_one(&mut net), 0, "the leader does not know yet that it is busy");
+    }
+    net.heartbeat(0);
+    assert_eq!(commit_one(&mut net), 1);
+    net.heartbeat(0);
+    assert_eq!(net.commit_index(1), net.commit_index(0));
+    assert_eq!(commit_one(&mut net), 0, "the load has ended");
+}

@@ -160,7 +160,9 @@ impl ShardStore {
                     .iter()
                     .filter(|row| changed.binary_search(&modification.row_id(row)).is_err());
                 let write_locks = &mut self.txn_mut(context).write_locks;
-                locked.for_each(|row| _ = write_locks.entry(target(row)).or_insert(context.seq));
+                for row in locked {
+                    write_locks.entry(target(row)).or_insert(context.seq);
+                }
                 return Ok(response);
             }
             if status.change.is_some() {

@@ -12,6 +12,7 @@ impl Value {
     /// equals 30 days and a date equals its midnight. None of these pairs is identical.
     #[must_use]
     pub fn is_identical(&self, other: &Self) -> bool {
+        // The versions of a row share the strings that an update has left alone.
         if let (Self::Text(left), Self::Text(right)) = (self, other) {
             return alloc::rc::Rc::ptr_eq(left, right) || left == right;
         }

@@ -199,6 +199,7 @@ impl Value {
     #[must_use]
     #[inline]
     pub fn size_bytes(&self) -> u64 {
+        // The general case is recursive, and so cannot be inlined into the loop over a row.
         match self {
             Self::Integer(_) => 8,
             Self::Text(text) => text.len() as u64 + 4,

@@ -10,7 +10,7 @@ use crate::hot_key;
 use crate::statement::Statement;
 
 const RATE: Control = amount("Requests", Rate, "5/s 10/s 20/s 50/s 100/s 200/s");
-const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16 32");
+const CLIENTS: Control = count("Clients", &["client"], "1 2 4 8 16 32 64 128");
 const NO_HOT_KEY: NamedValue = NamedValue { text: hot_key::NONE, label: "None" };
 /// The other choices depend on the key, so `hot_key::complete` adds them.
 const HOT_KEY: Control =

@@ -18,7 +18,7 @@ const RATES: [u32; 14] = [1, 2, 5, 10, 20, 30, 50, 75, 100, 150, 200, 300, 500, 
 const SMALL_CLUSTER_STOPS: u32 = 12;
 /// Each step adds about this much CPU time per second, in microseconds, for every four machines.
 const SMALL_CLUSTER_STEP_MICROS: u64 = 260_000;
-/// Roughly the CPU time of a read on a real server.
+/// Roughly the CPU time of a read on a real server. The figure only sizes the slider's steps.
 const REAL_READ_MICROS: u64 = 50;
 const HOT_PERCENTAGES: [u32; 9] = [10, 20, 30, 40, 50, 60, 70, 80, 90];
 

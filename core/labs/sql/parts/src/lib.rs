@@ -387,6 +387,12 @@ pub trait Payload: Any + Debug {
         0
     }
 
+    /// Whether a cache or a worker receives the message on account of a client's request, so that
+    /// `cpu-scale` slows its handling.
+    fn serves_client(&self) -> bool {
+        false
+    }
+
     /// Visits the user data in a message, for the residency checker.
     fn visit_values(&self, _visit: ValueVisitor<'_>) {}
 

@@ -240,7 +240,7 @@ impl SqlMetrics {
             LogOutput::Shard(applied) => {
                 self.transactions.on_call(applied);
                 self.migration.on_call(applied);
-                self.shard_load.rows_written += applied.effects.changes.len() as u64;
+                self.shard_load.on_applied(applied);
                 self.feeds.on_changes(&applied.effects.changes, at);
             }
             LogOutput::Maintained { collected_versions } => {

@@ -131,6 +131,13 @@ impl Spec {
         self.machines.unwrap_or(self.groups() * self.replicas)
     }
 
+    /// The Raft settings for machines that are at most `round_trip` apart. On slowed CPUs, a burst
+    /// of requests delays the answer to a heartbeat, so the default timeouts grow with the factor.
+    pub(crate) fn raft_config(&self, round_trip: Duration) -> shardlab_raft::Config {
+        let burst = Duration::millis(self.cpu_scale.unwrap_or(0).into()).min(Duration::seconds(1));
+        self.timing.config(round_trip.max(burst))
+    }
+
     pub(crate) fn has_flat_costs(&self) -> bool {
         self.time_per_row.is_some() || self.time_per_request.is_some()
     }

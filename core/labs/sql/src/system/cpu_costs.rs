@@ -73,17 +73,21 @@ impl CpuTime {
 
 impl Work {
     /// The time that the node must still be charged. The simulator has already charged the real cost
-    /// of each message. A node whose costs a `node` statement has set has flat ones.
+    /// of each message.
+    ///
+    /// A `node` statement can set the costs of one node. Without `cpu-scale`, those then replace the
+    /// measured costs, as in version 1.0. With it, they are added, so that the node is never faster.
     pub(crate) fn cpu_time(self, spec: &Spec, ctx: &ProcessContext<'_>) -> CpuTime {
         let entry_cost = ctx.entry_cost;
         let has_flat_costs =
             spec.has_flat_costs() || entry_cost != ENTRY_COST || ctx.message_cost != MESSAGE_COST;
+        let all_rows = self.scanned_rows + self.received_rows + self.written_rows;
+        let flat_nanos = |cost: u64| all_rows.saturating_mul(cost).saturating_mul(NANOS_PER_MICRO);
         if has_flat_costs && spec.cpu_scale.is_none() {
             let request_cost = spec.time_per_request.unwrap_or_default();
-            let rows = self.scanned_rows + self.received_rows + self.written_rows;
             return CpuTime {
                 request_nanos: (self.reads + self.writes) * request_cost.0 * NANOS_PER_MICRO,
-                row_nanos: rows.saturating_mul(entry_cost.0).saturating_mul(NANOS_PER_MICRO),
+                row_nanos: flat_nanos(entry_cost.0),
             };
         }
         let scale = u64::from(spec.cpu_scale.filter(|_| !self.is_setup).unwrap_or(1));
@@ -91,9 +95,10 @@ impl Work {
         let rows = self.scanned_rows * SCANNED_ROW_NANOS
             + (self.received_rows + self.sent_rows) * TRANSFERRED_ROW_NANOS
             + self.written_rows * WRITTEN_ROW_NANOS;
+        let added_nanos = flat_nanos(entry_cost.0.saturating_sub(ENTRY_COST.0));
         CpuTime {
             request_nanos: scale * statements + (scale - 1) * self.messages * MESSAGE_NANOS,
-            row_nanos: rows.saturating_mul(scale),
+            row_nanos: rows.saturating_mul(scale).saturating_add(added_nanos),
         }
     }
 }

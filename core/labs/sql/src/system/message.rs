@@ -228,6 +228,18 @@ pub struct MetadataCall {
     /// `None` for a storage node's request, which may safely be executed any number of times.
     pub identity: Option<CallIdentity>,
     pub requests: Rc<[MetadataRequest]>,
+    /// See `Work::is_setup`.
+    pub is_setup: bool,
+}
+
+impl MetadataCall {
+    /// Whether a client's request has caused the call, and not the set-up or a timer.
+    pub(crate) fn serves_client(&self) -> bool {
+        use MetadataRequest::{Heartbeat, Retention, Settle, Survey};
+        let is_periodic =
+            |request| matches!(request, &(Heartbeat(_) | Retention | Settle(_) | Survey(_)));
+        !self.is_setup && !self.requests.iter().all(is_periodic)
+    }
 }
 
 impl Hash for MetadataCall {

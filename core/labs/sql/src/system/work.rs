@@ -87,10 +87,11 @@ impl<T> WorkQueue<T> {
     ) -> Option<T> {
         self.uncharged_nanos = self.uncharged_nanos.saturating_add(time.total_nanos());
         let due = Duration(self.uncharged_nanos / NANOS_PER_MICRO);
-        if due < MIN_WORK {
+        if due < MIN_WORK || time.total_nanos() == 0 {
             return Some(result);
         }
-        self.uncharged_nanos %= NANOS_PER_MICRO;
+        // Whatever does not fill an entry is carried over to the next result.
+        self.uncharged_nanos %= NANOS_PER_MICRO.saturating_mul(ctx.entry_cost.0.max(1));
         self.last_id += 1;
         let request_time = Duration(time.request_nanos / NANOS_PER_MICRO);
         let (charged, queued_at) = (Duration::ZERO, None);

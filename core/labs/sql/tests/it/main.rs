@@ -11,6 +11,7 @@ mod cluster;
 mod combined_sweep;
 mod compaction;
 mod consumers;
+mod cpu_scale;
 mod crash_points;
 mod demonstrations;
 mod duplicates;

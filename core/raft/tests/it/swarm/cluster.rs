@@ -87,6 +87,7 @@ impl SwarmRun {
             pre_vote: rng.bernoulli(700_000),
             check_quorum,
             lease: leases_enabled.then_some(Duration::millis(120)),
+            piggybacks_commits: seed % 2 == 0,
             max_inflight_appends: rng.between(1, 8) as u32,
             max_inflight_bytes: rng.between(100, 2_000),
             max_append_bytes: rng.between(20, 400),

@@ -129,6 +129,7 @@ fn symbol(bytes: &[u8], syntax: Syntax) -> usize {
 
 /// The operator or punctuation mark that `text` spells, if the syntax has it.
 pub(crate) fn known_symbol(text: &str, syntax: Syntax) -> Option<&'static str> {
+    // These four are most of the symbols in a statement, and need no search.
     match text.as_bytes() {
         b"(" => return Some("("),
         b")" => return Some(")"),

@@ -15,6 +15,7 @@ impl fmt::Display for Decimal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scale = self.scale();
         let sign = if self.is_negative() { "-" } else { "" };
+        // A short number can be printed without allocating its digits.
         if let Self::Short { mantissa, .. } = self
             && let Some(unit) = 10_u64.checked_pow(scale as u32)
         {

@@ -91,6 +91,10 @@ pub(super) enum Message {
 }
 
 impl Payload for Message {
+    fn serves_client(&self) -> bool {
+        matches!(self, Self::Add { .. })
+    }
+
     fn visit_values(&self, visit: ValueVisitor<'_>) {
         if let Self::Add { increment, .. } = self {
             let key = increment.counter.key.values();

@@ -79,6 +79,10 @@ pub(super) enum Message {
 }
 
 impl Payload for Message {
+    fn serves_client(&self) -> bool {
+        matches!(self, Self::Get { .. } | Self::Set { .. } | Self::Invalidate(_))
+    }
+
     fn kind(&self) -> &'static str {
         match self {
             Self::Get { .. } => "cache get",

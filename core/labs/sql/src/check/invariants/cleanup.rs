@@ -525,7 +525,7 @@ impl CleanupChecker {
 /// lease expires, the controllers and the shard elect leaders, and one attempt to resolve it times
 /// out.
 fn cleanup_time(config: &ClusterConfig) -> Duration {
-    let election = config.spec.timing.config(config.layout.round_trip).election_timeout.max;
+    let election = config.spec.raft_config(config.layout.round_trip).election_timeout.max;
     config.service_config().gateway_lease + election + election + config.statement_timeout()
 }
 

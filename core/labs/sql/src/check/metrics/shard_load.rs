@@ -9,6 +9,7 @@
 //! three requests are counted.
 
 use crate::system::message::{CallId, ShardCall, ShardReply};
+use crate::system::service::AppliedCall;
 use alloc::collections::BTreeMap;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_sql::shard::ShardRequest::{Modify, Probe, Run, Write};
@@ -18,7 +19,7 @@ const TASKS_PER_GENERATION: usize = 1_024;
 /// Counts of the requests, written rows and memory hits of a cluster's shards.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ShardLoad {
-    pub(super) rows_written: u64,
+    rows_written: u64,
     /// The reads and writes of rows that each shard was sent. Locks and commits do not count.
     requests: BTreeMap<u16, u64>,
     /// The latest call of each task in the young generation, by task ID.
@@ -49,6 +50,13 @@ impl ShardLoad {
         young.insert(call.id.task, call.id.max(latest.unwrap_or_default()));
         if young.len() == TASKS_PER_GENERATION {
             *old = core::mem::take(young);
+        }
+    }
+
+    pub(super) fn on_applied(&mut self, applied: &AppliedCall) {
+        // The second phase of the set-up's last commit may end after the traffic has started.
+        if !(self.has_traffic && applied.call.is_setup) {
+            self.rows_written += applied.effects.changes.len() as u64;
         }
     }
 

@@ -20,10 +20,12 @@ mod status;
 
 pub use status::TRANSACTION_LOST;
 
-use crate::parts::{Call, Caller, ClientId, Deployment, Host, Output};
+use crate::parts::{Call, Caller, ClientId, Deployment, Host, Output, PartId, Payload};
 use crate::system::config::ClusterConfig;
+use crate::system::cpu_costs::Work;
 use crate::system::event::{StatementOutcome, StatementResult};
 use crate::system::machine::ProcessContext;
+use crate::system::work::{Priority, WorkQueue};
 use crate::{Message, Process, Request, SqlEvent, Timer};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -32,6 +34,7 @@ use alloc::vec::Vec;
 use held_ddl::{CATALOG_SESSION, HeldDdl};
 use pool::{Completion, Pool};
 use scripts::Script;
+use shardlab_base::NodeId;
 use shardlab_base::machine::Input;
 use shardlab_sql::Reply;
 use shardlab_sql::metadata::Metadata;
@@ -44,11 +47,22 @@ pub struct Clients {
     config: Rc<ClusterConfig>,
     pool: Pool,
     scripts: BTreeMap<Rc<str>, Script>,
+    /// Scripted statements no longer belong to the scenario's set-up; see `scripts`.
+    has_setup_ended: bool,
     workload: Option<Traffic>,
     pub(crate) parts: Host,
     /// The recipient of each outstanding statement that is not scripted.
     callers: BTreeMap<ClientId, Caller>,
     held_ddl: Vec<HeldDdl>,
+    /// The requests for a cache or a worker that wait for their CPU time to pass.
+    work: WorkQueue<PartMessage>,
+}
+
+#[derive(Clone, Debug)]
+struct PartMessage {
+    from: NodeId,
+    part: PartId,
+    payload: Rc<dyn Payload>,
 }
 
 impl Clients {
@@ -62,10 +76,12 @@ impl Clients {
             config: Rc::clone(config),
             pool,
             scripts: BTreeMap::new(),
+            has_setup_ended: ctx.restart_count > 0,
             workload: None,
             parts: Host::new(config.for_parts(), ctx.restart_count > 0),
             callers: BTreeMap::new(),
             held_ddl: Vec::new(),
+            work: WorkQueue::new(),
         }
     }
 
@@ -85,8 +101,16 @@ impl Clients {
             Input::Message { from, message: Message::Deploy(parts) } => {
                 self.parts.on_announcement(from, &parts, ctx);
             }
-            Input::Message { from, message: Message::Part(id, payload) } => {
-                self.parts.with_part(id, ctx, |part, cx| part.on_message(from, &*payload, cx));
+            Input::Message { from, message: Message::Part(part, payload) } => {
+                let work = Work { messages: payload.serves_client().into(), ..Work::default() };
+                let time = work.cpu_time(&self.config.spec, ctx);
+                let message = PartMessage { from, part, payload };
+                let paid = self.work.charge(time, Priority::Normal, message, ctx);
+                self.deliver(paid, ctx);
+            }
+            Input::Message { message: Message::Work { id, .. }, .. } => {
+                let paid = self.work.resume(id, ctx);
+                self.deliver(paid, ctx);
             }
             Input::Timer(Timer::Part(id, token)) => {
                 self.parts.with_part(id, ctx, |part, cx| part.on_timer(token, cx));
@@ -113,6 +137,12 @@ impl Clients {
                 _ => self.on_call_result(&client, &outcome, ctx),
             }
             self.run_parts(ctx);
+        }
+    }
+
+    fn deliver(&mut self, message: Option<PartMessage>, ctx: &mut ProcessContext<'_>) {
+        if let Some(PartMessage { from, part, payload }) = message {
+            self.parts.with_part(part, ctx, |part, cx| part.on_message(from, &*payload, cx));
         }
     }
 

@@ -2,6 +2,10 @@
 //!
 //! A failure skips the rest of its `run`, but not the client's later commands. For example, after
 //! `run "begin; update a; update b"` fails at the first UPDATE, `run "rollback"` still runs.
+//!
+//! The statements with which a scenario creates and fills its tables are its *set-up*, which
+//! `cpu-scale` does not slow down. The set-up ends with the first statement that reads rows, or once
+//! a workload has begun.
 
 use super::Clients;
 use super::held_ddl::HeldDdl;
@@ -32,7 +36,6 @@ struct QueuedStatement {
     text: Rc<str>,
     place: PlaceInRun,
     effect: BlockEffect,
-    /// The statement was issued at time zero, and is no query.
     is_setup: bool,
 }
 
@@ -43,6 +46,11 @@ enum PlaceInRun {
     First { submitted_at: Time },
     /// The statement is submitted when its predecessor succeeds, and skipped otherwise.
     Later,
+}
+
+fn reads_rows(statement: &Statement) -> bool {
+    use Statement::{Delete, Execute, Explain, OnShard, Query, Update};
+    matches!(statement, Query(_) | Update(_) | Delete(_) | Explain(..) | OnShard(..) | Execute(_))
 }
 
 impl Clients {
@@ -67,12 +75,13 @@ impl Clients {
                 0 => PlaceInRun::First { submitted_at: ctx.now },
                 _ => PlaceInRun::Later,
             };
+            let has_workload_begun = self.workload.is_some() && ctx.now > Time::ZERO;
+            self.has_setup_ended |= has_workload_begun || reads_rows(statement);
             script.queue.push_back(QueuedStatement {
                 text: text.unwrap_or_default().into(),
                 place,
                 effect: BlockEffect::of(statement),
-                is_setup: ctx.now == Time::ZERO
-                    && !matches!(statement, Statement::Query(_) | Statement::Explain(..)),
+                is_setup: !self.has_setup_ended,
             });
         }
         self.start_next(&command.client, ctx);

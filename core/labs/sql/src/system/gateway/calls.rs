@@ -52,7 +52,7 @@ impl Calls {
         let first_pending = self.pending.front().map_or(number, |first| first.number);
         self.pending.push_back(AwaitedCall { number, id });
         let identity = Some(CallIdentity { caller, number, first_pending, sent_after });
-        MetadataCall { id, identity, requests }
+        MetadataCall { id, identity, requests, is_setup: false }
     }
 
     pub(super) fn on_answered(&mut self, id: CallId) {

@@ -179,7 +179,11 @@ impl Gateway {
             let mut due = previous.get(&txn.id()).copied().unwrap_or(next_attempt);
             if due <= now {
                 due = next_attempt;
-                self.start_task(self.engine.finisher(txn), Origin::Background, ctx);
+                self.start_task(
+                    self.engine.finisher(txn),
+                    Origin::Background { is_setup: false },
+                    ctx,
+                );
             }
             self.duties.finish_at.insert(txn.id(), due);
         }

@@ -54,6 +54,8 @@ pub struct Gateway {
     work: WorkQueue<u64>,
     /// The page size for background work on change feeds. A timeout halves it, and a full page doubles it.
     feed_page_bytes: u64,
+    /// A statement of the set-up has ended in this step, so the clean-ups belong to the set-up too.
+    has_finished_setup_task: bool,
 }
 
 /// The number of a gateway's tasks, by who has started them.
@@ -87,6 +89,7 @@ impl Gateway {
             last_task_id: nonce / 2,
             work: WorkQueue::new(),
             feed_page_bytes: task::MAX_FEED_PAGE_BYTES,
+            has_finished_setup_task: false,
         };
         gateway.engine.job_settings = config.job_settings();
         config.application_nodes().for_each(|node| gateway.reset_connections(node, ctx));
@@ -105,7 +108,8 @@ impl Gateway {
         // Any input may have ended a transaction, which frees pooled connections and leaves
         // clean-up to do. The metadata calls of the whole step then leave as one batch.
         self.serve_pool_queue(ctx);
-        self.start_clean_ups(&Origin::Background, ctx);
+        let is_setup = core::mem::take(&mut self.has_finished_setup_task);
+        self.start_clean_ups(&Origin::Background { is_setup }, ctx);
         self.router.flush_metadata(ctx);
         if self.engine.has_unreported_leases() {
             self.send_heartbeat(ctx);

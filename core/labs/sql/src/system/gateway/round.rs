@@ -297,6 +297,7 @@ impl PendingRound {
         let mut metadata_call = None;
         if !round.metadata.is_empty() {
             let call = router.calls.open(id, round.metadata.into(), round.sent_after);
+            let call = MetadataCall { is_setup, ..call };
             metadata_call = Some(AwaitedMetadata::queue(call, router, ctx.now));
         }
         Self { started_at: ctx.now, deadline, slots, metadata_call, metadata_replies: Vec::new() }

@@ -56,7 +56,9 @@ pub(super) enum Origin {
         txn: TxnId,
     },
     /// Clean-up for which nobody waits, such as informing the participants of a commit.
-    Background,
+    Background {
+        is_setup: bool,
+    },
     /// The abort of a transaction whose first request has timed out. That request has probably been
     /// dropped. Were its abort served first, an overloaded shard would do nothing but abort.
     UnconfirmedAbort,
@@ -73,8 +75,9 @@ impl Origin {
         if let Self::Client(request) | Self::Duty(request) = self { Some(request) } else { None }
     }
 
-    fn is_setup(&self) -> bool {
-        self.statement().is_some_and(|request| request.is_setup)
+    pub(super) fn is_setup(&self) -> bool {
+        matches!(self, Self::Background { is_setup: true })
+            || self.statement().is_some_and(|request| request.is_setup)
     }
 
     fn scripted(&self) -> Option<&StatementRequest> {
@@ -219,9 +222,12 @@ impl Gateway {
             task.record_round(round, ctx.now);
             task.is_blocked &= !round.ends_lock_wait();
             admission::report_served(&task.origin, round, ctx);
-            for reply in round.slots.iter().flat_map(|slot| &slot.reply) {
-                work.messages += 1;
-                work.received_rows += reply.size.rows;
+            for slot in &round.slots {
+                work.sent_rows += slot.call.size.rows;
+                if let Some(reply) = &slot.reply {
+                    work.messages += 1;
+                    work.received_rows += reply.size.rows;
+                }
             }
         }
 
@@ -237,7 +243,7 @@ impl Gateway {
         // The step has been computed, but takes effect only when its CPU time has passed.
         work.scanned_rows = task.job.take_rows_processed();
         if let Ok(JobStep::Done(reply)) = &step {
-            work.sent_rows = reply.rows.len() as u64;
+            work.sent_rows += reply.rows.len() as u64;
         }
         let time = work.cpu_time(&self.config.spec, ctx);
         let priority = Priority::low_if(task.job.progress().is_some());
@@ -526,6 +532,7 @@ impl Gateway {
     }
 
     fn finish_task(&mut self, task: Task, result: StatementResult, ctx: &mut ProcessContext<'_>) {
+        self.has_finished_setup_task |= task.origin.is_setup();
         ctx.cancel_timer(Timer::Task(task.id.task));
         let Some(request) = task.origin.statement() else { return };
         if let StatementResult::Error(error) = &result

@@ -126,7 +126,8 @@ pub(super) fn request_retention(server: &mut SqlServer, ctx: &mut ProcessContext
 }
 
 fn send(server: &SqlServer, id: CallId, ctx: &mut ProcessContext<'_>) {
-    let call = MetadataCall { id, identity: None, requests: [MetadataRequest::Retention].into() };
+    let requests = [MetadataRequest::Retention].into();
+    let call = MetadataCall { id, identity: None, requests, is_setup: false };
     let message = Message::Metadata([call].into());
     let leader = server.handler.maintenance.controller_leader;
     for controller in server.handler.config.layout.controllers.iter() {

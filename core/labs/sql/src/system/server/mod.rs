@@ -86,7 +86,7 @@ pub(crate) fn boot(
     durable: &Durable,
     ctx: &mut ProcessContext<'_>,
 ) -> SqlServer {
-    let mut raft = config.spec.timing.config(config.layout.round_trip);
+    let mut raft = config.spec.raft_config(config.layout.round_trip);
     let min_election_timeout = raft.election_timeout.min;
     raft.lease = Some(min_election_timeout.scaled(LEASE_PERCENT));
     raft.piggybacks_commits = true;
@@ -138,7 +138,7 @@ pub(crate) fn step(server: &mut SqlServer, input: Input<Process>, ctx: &mut Proc
                 shard::resume_work(server, id, ctx);
             }
             Message::Metadata(calls) => server.handle_and_run_task(ctx, |server, ctx| {
-                controller::on_calls(server, from, calls, ctx);
+                shard::charge_metadata(server, from, calls, ctx);
             }),
             Message::MetadataReplies(replies) => {
                 maintenance::on_reply(server, from, &replies, ctx);

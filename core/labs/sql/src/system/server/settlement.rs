@@ -52,7 +52,7 @@ pub(super) fn on_poll(server: &SqlServer, ctx: &mut ProcessContext<'_>) {
     }
     // A reply is valid however late it comes, so the call needs no ID of its own.
     let requests = [MetadataRequest::Settle(Rc::new(resolved))].into();
-    let call = MetadataCall { id: CallId::default(), identity: None, requests };
+    let call = MetadataCall { id: CallId::default(), identity: None, requests, is_setup: false };
     let message = Message::Metadata([call].into());
     for controller in server.handler.config.layout.controllers.iter() {
         ctx.send(*controller, message.clone());

@@ -14,11 +14,11 @@
 //!
 //! The parent module defines *floor*.
 
-use super::{SqlServer, Token, maintenance};
+use super::{SqlServer, Token, controller, maintenance};
 use crate::system::bugs::Bug;
 use crate::system::cpu_costs::{CpuTime, Work};
 use crate::system::machine::ProcessContext;
-use crate::system::message::{CallId, ShardCall, ShardReply};
+use crate::system::message::{CallId, MetadataCall, ShardCall, ShardReply};
 use crate::system::service::{AppliedCall, LogCommand};
 use crate::system::work::{Priority, WorkQueue};
 use crate::{Message, Spec};
@@ -73,6 +73,11 @@ enum Held {
     Reply(AddressedReply),
     /// A command that pays before it is proposed (see `must_prepay`).
     Call(PendingCall),
+    /// A batch for the metadata service, on a controller.
+    Metadata {
+        from: NodeId,
+        calls: Rc<[MetadataCall]>,
+    },
     /// The work of applying another node's proposal, which has no reply.
     Nothing,
 }
@@ -185,8 +190,8 @@ impl Requests {
         self.work.cancel(|held| matches!(held, Held::Reply(reply) if reply.key() == key));
     }
 
-    /// Continues the work `id`, and sends its reply at the end. Returns a call that has now paid.
-    fn resume_work(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<PendingCall> {
+    /// Continues the work `id`, and returns whatever has waited for its end.
+    fn resume_work(&mut self, id: u64, ctx: &mut ProcessContext<'_>) -> Option<Held> {
         let has_expired = |held: &Held| matches!(held, Held::Reply(AddressedReply { expires_at: Some(at), .. }) if ctx.now > *at);
         if let Some(Held::Reply(expired)) = self.work.remove_if(id, has_expired) {
             // A copy of the request must not get the result without the work.
@@ -194,8 +199,7 @@ impl Requests {
             self.recent_reads.retain(|read| read.key != expired.key());
             return None;
         }
-        let held = self.work.resume(id, ctx)?;
-        self.release(held, ctx)
+        self.work.resume(id, ctx)
     }
 
     /// Charges `time` for `held`. Returns a call that need not wait.
@@ -216,7 +220,7 @@ impl Requests {
         match held {
             Held::Reply(ready) => self.answer(ready.key(), Message::ShardReply(ready.reply), ctx),
             Held::Call(pending) => return Some(pending),
-            Held::Nothing => {}
+            Held::Metadata { .. } | Held::Nothing => {}
         }
         None
     }
@@ -258,7 +262,8 @@ impl Requests {
             memory_hit: pending.memory_hit,
         });
         let is_read = pending.call.request.is_read();
-        if !is_read && ctx.entry_cost > Duration::ZERO {
+        let takes_time = ctx.entry_cost > Duration::ZERO;
+        if !is_read && takes_time {
             if self.recent_commands.contains(&pending.key()) {
                 return self.answer(pending.key(), Message::ShardReply(reply), ctx);
             }
@@ -373,10 +378,31 @@ pub(super) fn on_call(
 
 /// Handles the end of a slice of CPU time.
 pub(super) fn resume_work(server: &mut SqlServer, id: u64, ctx: &mut ProcessContext<'_>) {
-    if let Some(pending) = server.handler.requests.resume_work(id, ctx) {
+    let Some(held) = server.handler.requests.resume_work(id, ctx) else { return };
+    if let Held::Metadata { from, calls } = held {
+        controller::on_calls(server, from, calls, ctx);
+    } else if let Some(pending) = server.handler.requests.release(held, ctx) {
         let term = server.leader_term(pending.group);
         accept(server, PendingCall { term, ..pending }, ctx);
     }
+}
+
+/// Hands a batch to the metadata service, once the CPU time of its message has passed.
+pub(super) fn charge_metadata(
+    server: &mut SqlServer,
+    from: NodeId,
+    calls: Rc<[MetadataCall]>,
+    ctx: &mut ProcessContext<'_>,
+) {
+    let requests = &mut server.handler.requests;
+    if requests.spec.cpu_scale.is_some() && calls.iter().any(MetadataCall::serves_client) {
+        let time = Work { messages: 1, ..Work::default() }.cpu_time(&requests.spec, ctx);
+        let held = Held::Metadata { from, calls: Rc::clone(&calls) };
+        if requests.work.charge(time, Priority::Normal, held, ctx).is_none() {
+            return;
+        }
+    }
+    controller::on_calls(server, from, calls, ctx);
 }
 
 /// Handles a copy of a call that is still unanswered. The copy is ignored, unless the call waits
