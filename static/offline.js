@@ -1,8 +1,9 @@
 // Service worker for offline use. Trunk's post-build hook prepends three constants: BUILD identifies the build, FILES
-// lists all of its files, and STARTUP_FILES lists those without which no page starts.
+// maps each of its files to its size, and STARTUP_FILES lists those without which no page starts. The recorded pages
+// and the search index are not among them.
 //
-// Most of FILES are parts that load on demand. The worker keeps a part once a page has used it, and fetches the others
-// only if a page asks for the whole site (see `saveForOffline` in load.mjs).
+// The worker keeps a file once a page has used it. The others are saved only if the user asks for the whole site; see
+// shell/offline.js.
 
 const CACHE_NAME = `shardlab-page-${BUILD}`;
 
@@ -10,13 +11,25 @@ const CACHE_NAME = `shardlab-page-${BUILD}`;
 const NETWORK_TIMEOUT_MS = 4000;
 
 const absolute = (file) => new URL(file, location).href;
-const OWN_URLS = new Set(FILES.map(absolute));
+const OWN_URLS = new Set(Object.keys(FILES).map(absolute));
 
-/** Adds the files that the cache lacks. */
-const addMissing = async (cache, files) => {
+/** This entry in a cache records that the user has asked for the whole site. */
+const WANTS_ALL = "./wants-all";
+
+/** Those of `files` that belong to this build and that the cache lacks. */
+const missingOf = async (cache, files) => {
   const cached = new Set((await cache.keys()).map((request) => request.url));
-  const missing = new Set(files.map(absolute).filter((url) => OWN_URLS.has(url) && !cached.has(url)));
-  await Promise.all([...missing].map((url) => cache.add(new Request(url, { priority: "low" }))));
+  return files.filter((file) => OWN_URLS.has(absolute(file)) && !cached.has(absolute(file)));
+};
+
+const addMissing = async (cache, files) => {
+  const missing = await missingOf(cache, files);
+  await Promise.all(missing.map((file) => cache.add(new Request(file, { priority: "low" }))));
+};
+
+const saveAll = async (cache) => {
+  await addMissing(cache, Object.keys(FILES));
+  await cache.put(WANTS_ALL, new Response());
 };
 
 /** The names of the caches of all builds, oldest first. */
@@ -28,10 +41,9 @@ const precache = async () => {
   // The page's URL is fixed, so revalidate it.
   const page = await fetch("./", { cache: "no-cache" });
   if (!(await page.clone().text()).includes(BUILD)) throw new Error("the server has a different build; a deployment may be in progress");
-  // Whatever opened offline before an update must do so afterwards. The files of two builds do not correspond, so an
-  // update has to save them all.
-  const isUpdate = (await buildCaches()).some((name) => name !== CACHE_NAME);
-  await addMissing(cache, isUpdate ? FILES : STARTUP_FILES);
+  // A site that the user has saved must still work offline after an update.
+  if (await caches.match(WANTS_ALL)) await saveAll(cache);
+  else await addMissing(cache, STARTUP_FILES);
   await cache.put("./", page);
 };
 
@@ -52,23 +64,31 @@ onactivate = (event) => {
 /** Requests to save files run one after another, so that two of them never fetch the same file. */
 let saving = Promise.resolve();
 
-// A page names the files that it fetched before this worker controlled it, and learns when they have been saved.
+// A page names files to save, or asks for all of them. The answer lists those that are still missing.
 onmessage = (event) => {
-  const { files, wantsAll } = event.data;
   const save = async () => {
     const cache = await caches.open(CACHE_NAME);
-    await addMissing(cache, wantsAll ? FILES : files);
-    event.source.postMessage(wantsAll ? "all" : "used");
+    await (event.data.saveAll ? saveAll(cache) : addMissing(cache, event.data.save));
+    const missing = await missingOf(cache, Object.keys(FILES));
+    return { missing: missing.map((file) => ({ url: absolute(file), bytes: FILES[file] })) };
   };
-  // After a failure, the page's next message tries again.
-  saving = saving.then(save).catch(() => {});
+  const answer = saving.then(save).catch((error) => ({ error: error.message }));
+  saving = answer.then((message) => event.ports[0]?.postMessage(message));
   event.waitUntil(saving);
+};
+
+/** The saved start page, which can stand in for any path once its links to the site's files are absolute. */
+const savedPage = async () => {
+  const cached = await (await caches.open(CACHE_NAME)).match("./");
+  if (!cached) return null;
+  const html = (await cached.text()).replace(/(<link [^>]*href=")\.\//g, `$1${registration.scope}`);
+  return new Response(html, { headers: { "Content-Type": "text/html; charset=utf-8" } });
 };
 
 /** Prefers the network, so that a new build takes effect on the next visit. */
 const networkFirst = async (request) => {
-  const cached = await (await caches.open(CACHE_NAME)).match("./");
   const fetched = fetch(request);
+  const cached = await savedPage();
   if (!cached) return fetched;
   const timeout = new Promise((resolve) => setTimeout(resolve, NETWORK_TIMEOUT_MS, cached));
   return Promise.race([fetched.catch(() => cached), timeout]);
@@ -91,9 +111,8 @@ const cacheFirst = async (event) => {
 onfetch = (event) => {
   const { request } = event;
   const { pathname } = new URL(request.url);
-  const scopePath = new URL(registration.scope).pathname;
   if (request.method !== "GET" || !request.url.startsWith(registration.scope)) return;
-  const isPage = pathname === scopePath || pathname === `${scopePath}index.html`;
+  const isPage = /\/(index\.html)?$/.test(pathname);
   if (request.mode === "navigate" && isPage) event.respondWith(networkFirst(request));
   else if (OWN_URLS.has(request.url) || request.mode !== "navigate") event.respondWith(cacheFirst(event));
 };

@@ -1,16 +1,33 @@
 // The beginning of the script that loads the parts of the wasm module in a release build.
 //
-// xtask/src/bin/wasm_split.rs joins three pieces into that script: the constants PARTS_DIR and PART_SIZES, this file,
-// and the loader that Leptos's splitter generates. The generated loader simply calls `fetch`, so it can neither show
-// progress nor say why a download failed. The function below shadows the global `fetch` in order to add both.
+// xtask/src/bin/wasm_split.rs joins three pieces into that script: the constants PARTS_DIR, PART_SIZES and PACK_OFFSETS,
+// this file, and the loader that Leptos's splitter generates. The generated loader simply calls `fetch`, so it can
+// neither show progress nor say why a download failed. The function below shadows the global `fetch` in order to add
+// both, and to take the hundreds of small files from one *pack*.
+
+const PACK = "pack.wasm";
+
+/** The download of the pack, which all of its files share. */
+let pack = null;
+
+function download(name) {
+  // In the page, shell/engine.js makes the request and reports on it. A web worker does not run that script.
+  const fetchPart = globalThis.shardlabFetchPart ?? fetchPartInWorker;
+  return fetchPart(new URL(`${PARTS_DIR}/${name}`, import.meta.url), PART_SIZES[name]);
+}
+
+async function unpack(name) {
+  pack ??= download(PACK).catch((error) => {
+    pack = null;
+    throw error;
+  });
+  return (await pack).slice(PACK_OFFSETS[name], PACK_OFFSETS[name] + PART_SIZES[name]);
+}
 
 /** Downloads the file of a part. `requested` is the URL that the splitter chose, of which only the name is right. */
 async function fetch(requested) {
   const name = requested.pathname.split("/").pop();
-  const url = new URL(`${PARTS_DIR}/${name}`, import.meta.url);
-  // In the page, load.mjs makes the request and reports on it. A web worker does not run that script.
-  const fetchPart = globalThis.shardlabFetchPart ?? fetchPartInWorker;
-  const bytes = await fetchPart(url, PART_SIZES[name]);
+  const bytes = await (name in PACK_OFFSETS ? unpack(name) : download(name));
   // Browsers compile a response only if it has this type, which not every host sends.
   return new Response(bytes, { headers: { "Content-Type": "application/wasm" } });
 }

@@ -76,7 +76,7 @@ fn open_start_page(server: &StaticServer) -> Result<Window, String> {
     window.devtools("Emulation.setEmulatedMedia", &light)?;
     window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": SLOW_MOTION }))?;
     window.navigate(&server.address())?;
-    window.find(".hero [data-live]")?;
+    window.find("#app:not([inert]) .hero [data-live]")?;
     window.run("setSpeed(0)", &[])?;
     Ok(window)
 }

@@ -6,6 +6,7 @@ pub mod check;
 pub mod compatibility;
 pub mod e2e;
 pub mod oracle_client;
+pub mod pages;
 pub mod paths;
 pub mod postgres;
 pub mod previews;

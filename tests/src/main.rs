@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use harness::{animation, bench, compatibility, e2e, previews, screenshots};
+use harness::{animation, bench, compatibility, e2e, pages, previews, screenshots};
 
 /// Browser tests, screenshots and benchmarks. Usually run through `cargo xtask`.
 ///
@@ -29,6 +29,8 @@ enum Task {
         #[arg(long)]
         all: bool,
     },
+    /// Record an HTML file for every page of a built site, and index them for the search.
+    Pages(pages::Options),
     /// Record the README's animation from a built page.
     Animation { dist: PathBuf },
     /// Compare the SQL engine with PostgreSQL, and update docs/compatibility.md.
@@ -54,6 +56,7 @@ fn main() -> ExitCode {
         Task::Package { dist } => e2e::package::run(&dist),
         Task::Screenshots(options) => screenshots::run(&options).map(|()| true),
         Task::Previews { dist, all } => previews::update(&dist, all).map(|()| true),
+        Task::Pages(options) => pages::record(&options).map(|()| true),
         Task::Animation { dist } => animation::record(&dist).map(|()| true),
         Task::Compatibility(options) => {
             compatibility::update(&options).map(|()| true).map_err(|error| error.to_string())

@@ -88,8 +88,7 @@ pub fn run(options: &ScreenshotOptions) -> Result<(), String> {
 }
 
 fn wait_for_startup(window: &Window) -> Result<(), String> {
-    // The page's loader sets `wasmBindings` once the WebAssembly module is running.
-    window.wait_until("document.readyState === 'complete' && window.wasmBindings")?;
+    window.wait_until(crate::e2e::IS_LIVE)?;
     window.wait_until(crate::e2e::HAS_NO_PENDING_DOWNLOAD)
 }
 

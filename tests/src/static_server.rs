@@ -187,12 +187,13 @@ fn handle_request(mut stream: TcpStream, dist: &Path, state: &ServerState) {
         }
         (body, file)
     });
+    let not_found = std::fs::read(dist.join("404.html")).unwrap_or_default();
     let (status, content_type, mut body) = match &found {
         _ if [BLANK, GO_OFFLINE, GO_ONLINE, REDEPLOY, "/favicon.ico"].contains(&path) => {
             ("200 OK", "text/html; charset=utf-8", b"<!doctype html>".as_slice())
         }
         Some((body, file)) => ("200 OK", content_type(file), body.as_slice()),
-        None => ("404 Not Found", "text/plain; charset=utf-8", b"not found".as_slice()),
+        None => ("404 Not Found", "text/html; charset=utf-8", not_found.as_slice()),
     };
     let mut extra_headers = "";
     if let Some((encoding, compressed)) =

@@ -1,4 +1,4 @@
-//! Embeds the gallery scenarios, sorted by file name, with the metadata for their cards.
+//! Embeds the metadata for the cards of the gallery scenarios, sorted by file name.
 //!
 //! The output is `scenarios.rs`, which defines `HEADERS` and is included by `pages/scenarios.rs`.
 
@@ -41,7 +41,7 @@ fn main() -> std::io::Result<()> {
         let _ = writeln!(
             headers,
             "    ScenarioHeader {{ name: {name:?}, title: {title:?}, summary: {summary:?}, \
-             tags: {tags:?}, estimated_seconds: {seconds}, text: {text:?} }},"
+             tags: {tags:?}, estimated_seconds: {seconds} }},"
         );
     }
     let out = std::env::var_os("OUT_DIR").map_or_default(PathBuf::from);

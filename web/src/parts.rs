@@ -55,8 +55,9 @@ macro_rules! part {
             contents: std::sync::OnceLock::new(),
             download: shardlab_ui::download::Download {
                 name: $name,
-                is_loaded: || $static.contents.get().is_some(),
-                load: || {
+                file: "",
+                is_loaded: |_| $static.contents.get().is_some(),
+                load: |_| {
                     Box::pin(async {
                         let contents = $crate::parts::load_from!($part, $type, $value).await?;
                         $static.contents.get_or_init(|| contents);

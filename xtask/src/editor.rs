@@ -5,8 +5,8 @@
 use anyhow::Result;
 
 use crate::licenses;
-use crate::npm::{Lockfile, Platform};
-use crate::shell::{self, command, root, stdout};
+use crate::npm::{self, Lockfile};
+use crate::shell::{self, root, stdout};
 use crate::tools::lock_cache;
 
 /// Installs CodeMirror, esbuild and the other pinned packages, unless they are in the tool cache.
@@ -18,6 +18,7 @@ pub fn install_packages() -> Result<()> {
 pub fn bundle() -> Result<String> {
     let lockfile = Lockfile::read()?;
     lockfile.ensure_installed()?;
+    let mut esbuild = npm::esbuild()?;
     // esbuild takes packages from the nearest `node_modules`. Bundling a copy of the sources next
     // to the verified packages keeps a contributor's own `npm install` out of the page.
     let _lock = lock_cache()?;
@@ -29,9 +30,6 @@ pub fn bundle() -> Result<String> {
             shell::copy(&file, &copy.join(file.strip_prefix(&sources)?))?;
         }
     }
-    let Platform { os, cpu } = Platform::current();
-    let executable = lockfile.package(&format!("@esbuild/{os}-{cpu}"))?.dir.join("bin/esbuild");
-    let mut esbuild = command(executable);
     esbuild.args(["editor.js", "--bundle", "--minify", "--format=esm", "--target=es2022"]);
     esbuild.arg(format!("--banner:js=/*! Contains CodeMirror. See {}. */", licenses::FILE));
     stdout(esbuild.current_dir(copy))

@@ -5,7 +5,7 @@ pub mod browser;
 pub mod corpora;
 pub mod editor;
 pub mod licenses;
-mod npm;
+pub mod npm;
 pub mod quickjs;
 pub mod shell;
 pub mod tools;

@@ -28,7 +28,10 @@ enum Task {
         /// Build the JavaScript package into `dist-package/` instead.
         #[arg(long)]
         package: bool,
-        /// Public URL of the page. Only needed for the image in link previews.
+        /// Skip the recording of an HTML file for each page, and with it the search index.
+        #[arg(long, conflicts_with_all = ["package", "public_url"])]
+        no_pages: bool,
+        /// Public URL of the site. Only needed for the sitemap and for the image in link previews.
         #[arg(long, alias = "address", conflicts_with = "package")]
         #[arg(value_parser = build::parse_public_url)]
         public_url: Option<String>,
@@ -86,6 +89,7 @@ fn main() -> Result<()> {
     match Task::parse() {
         Task::Serve { port } => build::serve(port),
         Task::Build { package: true, .. } => build::package().map(drop),
+        Task::Build { no_pages: true, .. } => build::unrecorded_release_page().map(drop),
         Task::Build { public_url, .. } => build::release_page(public_url.as_deref()).map(drop),
         Task::Release(step) => release::run(step),
         Task::Test(options) => test::run(&options),

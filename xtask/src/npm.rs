@@ -1,8 +1,8 @@
 //! Installs the JavaScript packages that `web/editor/package-lock.json` pins, without npm.
 //!
 //! Building the page must not require Node.js. Little of npm is needed, because the lock file has
-//! already resolved every version, and the only program among the packages, esbuild, is a native
-//! executable. So this module downloads each package's archive, compares its SHA-512 with the lock
+//! already resolved every version, and the programs among the packages, esbuild and Pagefind, are
+//! native executables. This module therefore downloads each package's archive, compares its SHA-512 with the lock
 //! file's, and unpacks it where npm would. No install script runs.
 //!
 //! For example, the entry `node_modules/@lezer/lr` with version 1.4.2 is downloaded from
@@ -13,6 +13,7 @@
 
 use std::env::consts::{ARCH, OS};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
@@ -105,6 +106,24 @@ pub(crate) fn ensure_installed<'a>(packages: impl IntoIterator<Item = &'a Packag
     Ok(())
 }
 
+/// A command that runs esbuild, the bundler for scripts and style sheets.
+pub fn esbuild() -> Result<Command> {
+    executable("@esbuild", "bin/esbuild")
+}
+
+/// A command that runs Pagefind, which builds the search index.
+pub fn pagefind() -> Result<Command> {
+    executable("@pagefind", "bin/pagefind_extended")
+}
+
+/// A program has one package for each platform, all in one `scope`.
+fn executable(scope: &str, path: &str) -> Result<Command> {
+    let (lockfile, Platform { os, cpu }) = (Lockfile::read()?, Platform::current());
+    let package = lockfile.package(&format!("{scope}/{os}-{cpu}"))?;
+    ensure_installed([package])?;
+    Ok(command(package.dir.join(path)))
+}
+
 impl Package {
     fn archive_url(&self, registry: &str) -> String {
         let Self { name, version, .. } = self;
@@ -149,13 +168,13 @@ fn registry() -> String {
 }
 
 /// This machine's operating system and processor, by their names in npm.
-pub(crate) struct Platform {
-    pub(crate) os: &'static str,
-    pub(crate) cpu: &'static str,
+struct Platform {
+    os: &'static str,
+    cpu: &'static str,
 }
 
 impl Platform {
-    pub(crate) fn current() -> Self {
+    fn current() -> Self {
         let os = if OS == "macos" { "darwin" } else { OS };
         let cpu = match ARCH {
             "x86_64" => "x64",

@@ -28,7 +28,7 @@ pub(super) fn designs(dist: &Path) -> Result<(), String> {
         // Wasm memory never shrinks, so each design needs a fresh page.
         let ReleasePage { server: _server, window } = open_release_page(dist)?;
         window.resize(1440, 900)?;
-        window.find(".topic:last-child .card")?;
+        window.find("#app:not([inert]) .card")?;
         let result = window.run_async(OPEN, &[name.into()])?;
         let (seconds, megabytes) = (number(&result[0])?, number(&result[1])?);
         Measurement::new(format!("`{name}`: time"), seconds, "s").at_most(5.0).report();

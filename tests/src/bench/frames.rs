@@ -95,7 +95,7 @@ fn with_page(
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
-    window.find(".topic:last-child .card")?;
+    window.find("#app:not([inert]) .card")?;
     window.run(OPEN, &[json!(format!("{link}&at=1000000"))])?;
     window.find("[data-role='play']")?;
     measure(&window)

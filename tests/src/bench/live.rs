@@ -99,7 +99,7 @@ fn measure(dist: &Path, label: &str, text: &str, min_speed: f64) -> Result<(), S
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
     // Wait for the last section of the gallery, so that its rendering is not measured.
-    window.find(".topic:last-child .card")?;
+    window.find("#app:not([inert]) .card")?;
     let link = format!("{}&at={START_MICROS}&view=nodes", encode_link(text));
     window.run("location.hash = arguments[0]", &[link.into()])?;
     window.find(&format!(".lab [data-role=clock][data-at='{START_MICROS}']"))?;

@@ -13,7 +13,7 @@ use crate::webdriver::{Engine, Window};
 /// A link whose download is measured.
 struct Link {
     name: &'static str,
-    fragment: &'static str,
+    path: &'static str,
     /// An element that appears once everything that the link needs has arrived.
     landmark: &'static str,
     target_megabytes: Option<f64>,
@@ -22,31 +22,31 @@ struct Link {
 const LINKS: [Link; 5] = [
     Link {
         name: "Raft",
-        fragment: "#gallery=raft-election",
+        path: "examples/raft-election/",
         landmark: "#stage",
         target_megabytes: Some(2.5),
     },
     Link {
         name: "a ring",
-        fragment: "#gallery=four-to-five",
+        path: "examples/four-to-five/",
         landmark: "#stage",
         target_megabytes: Some(2.5),
     },
     Link {
         name: "a SQL cluster",
-        fragment: "#gallery=sql-joins",
+        path: "examples/sql-joins/",
         landmark: "#stage",
         target_megabytes: Some(4.0),
     },
     Link {
         name: "a lesson on Raft",
-        fragment: "#learn/lessons/leader-election",
+        path: "learn/lessons/leader-election/",
         landmark: ".story",
         target_megabytes: None,
     },
     Link {
         name: "the advisor's form",
-        fragment: "#advisor",
+        path: "advisor/",
         landmark: ".advisor",
         target_megabytes: None,
     },
@@ -76,7 +76,7 @@ const LATENCY_MS: u32 = 40;
 const CPU_SLOWDOWN: u32 = 4;
 
 /// Records the first interactive frame and the longest task before it.
-/// The start page is interactive once the static placeholder (`#shell`) is gone and its demo
+/// The start page is interactive once the application has taken over and its demo
 /// cluster (`.hero`) has its buttons and is running.
 const INSTRUMENTATION: &str = "
     globalThis.longest = 0;
@@ -84,7 +84,7 @@ const INSTRUMENTATION: &str = "
         for (const task of list.getEntries()) if (!globalThis.interactiveAt) globalThis.longest = Math.max(globalThis.longest, task.duration);
     }).observe({ type: 'longtask', buffered: true });
     const poll = () => {
-        const isRendered = !document.getElementById('shell')
+        const isRendered = document.querySelector('#app:not([inert])')
             && document.querySelector('[data-role=hero-add]')
             && document.querySelector('.hero [data-live]');
         // The next frame starts only once the main thread is free.
@@ -125,10 +125,10 @@ fn report_link_downloads(dist: &Path) -> Result<(), String> {
     const REQUESTED_URLS: &str = "return [...new Set(performance.getEntries()
         .filter(entry => entry.initiatorType).map(entry => entry.name))]";
     let site = StaticServer::compressed(dist, Encoding::Gzip)?;
-    for Link { name, fragment, landmark, target_megabytes } in LINKS {
+    for Link { name, path, landmark, target_megabytes } in LINKS {
         let window = Window::open(Engine::Chromium)?;
-        window.navigate(&format!("{}{fragment}", site.address()))?;
-        window.find(landmark)?;
+        window.navigate(&format!("{}{path}", site.address()))?;
+        window.find(&format!("#app:not([inert]) {landmark}"))?;
         let urls = window.run(REQUESTED_URLS, &[])?;
         let urls = urls.as_array().into_iter().flatten().filter_map(|url| url.as_str());
         // The browser reports no size for a response that has passed through the service worker.

@@ -43,8 +43,8 @@ const PLAY: &str = "
 pub(super) fn tpcc(dist: &Path) -> Result<(), String> {
     let ReleasePage { server: _server, window } = open_release_page(dist)?;
     window.resize(1440, 900)?;
-    // Wait for the last section of the gallery, so that its rendering is not measured.
-    window.find(".topic:last-child .card")?;
+    // Wait for the start page, so that its loading is not measured.
+    window.find("#app:not([inert]) .card")?;
     let link = format!("{}&at=1000&view=nodes", encode_link(SCENARIO));
     let result = window.run_async(PLAY, &[link.into()])?;
     let [simulated, real, commits, megabytes] = numbers(&result)?[..] else {

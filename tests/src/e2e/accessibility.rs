@@ -378,7 +378,7 @@ pub(super) fn advisor_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), 
     ctx.open("#advisor")?;
     ctx.window.find(".advisor")?;
     audit(ctx)?;
-    ctx.window.click("a[href='#advisor/social']")?;
+    ctx.window.click("a[href$='#advisor/social']")?;
     super::advisor::wait_until_complete(ctx)?;
     for section in ["statements", "alternatives", "pins"] {
         super::advisor::unfold(ctx, section)?;

@@ -60,7 +60,7 @@ fn create_link(ctx: &TestContext<'_>) -> Result<String, String> {
 pub(super) fn pins_exports_and_opens_an_example(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // The advisor's former route.
     ctx.open("#choose-key")?;
-    ctx.window.click("a[href='#advisor/social']")?;
+    ctx.window.click("a[href$='#advisor/social']")?;
     wait_until_complete(ctx)?;
     unfold(ctx, "pins")?;
     ctx.window.click("[data-role='advisor-change']")?;

@@ -30,10 +30,10 @@ pub(super) fn completes_a_lesson(ctx: &mut TestContext<'_>) -> Result<(), String
     }
     window.click("button.learn-choice")?;
     window.find("[data-result=correct]")?;
-    window.wait_until(&format!("location.hash.endsWith('{FIRST_STEP}/5')"))?;
+    window.wait_until(&format!("/{FIRST_STEP}.#?5$/.test(location.href)"))?;
     accessibility::audit_both_themes(ctx)?;
 
-    window.click(&format!(".learn-steps a[href$='{LAST_TASK}']"))?;
+    window.click(&format!(".learn-steps a[href*='{LAST_TASK}']"))?;
     window.find("[data-role=check]")?;
     window.wait_until("document.activeElement.id === 'learn-heading'")?;
     check(window, "Not yet")?;
@@ -45,7 +45,7 @@ pub(super) fn completes_a_lesson(ctx: &mut TestContext<'_>) -> Result<(), String
     window.click("[data-role=continue]")?;
     // The recap may open on any step, so either of its two buttons may be disabled.
     window.find(".learn-review nav a")?;
-    let shown_step = "document.querySelector('.learn-review nav a').hash";
+    let shown_step = "document.querySelector('.learn-review nav a').href";
     let opening_step = window.run(&format!("return {shown_step}"), &[])?;
     window.click(".learn-review nav button:enabled")?;
     window.wait_until(&format!("{shown_step} !== {opening_step}"))?;
@@ -55,11 +55,11 @@ pub(super) fn completes_a_lesson(ctx: &mut TestContext<'_>) -> Result<(), String
     window.find(COMPLETE)?;
 
     ctx.reopen("#learn/tour")?;
-    window.click(".learn-tour li a[href='#learn/tour/raft']")?;
+    window.click(".learn-tour li a[href*='learn/tour/raft']")?;
     window.wait_until("document.title.startsWith('Raft')")?;
 
     ctx.reopen("#learn/tour&embed=1")?;
-    window.find(".learn-tour li a[href='#learn/tour/raft&embed=1']").map(drop)
+    window.find(".learn-tour li a[href*='learn/tour/raft'][href$='embed=1']").map(drop)
 }
 
 pub(super) fn survives_storage_and_network_failures(
@@ -71,7 +71,7 @@ pub(super) fn survives_storage_and_network_failures(
     // Opening a step saves the progress, which must not clear the warning.
     ctx.reopen(&format!("#learn/{LESSON}/{FIRST_STEP}"))?;
     window.wait_until("localStorage.getItem('shardlab.course').includes('lessons/')")?;
-    window.click(".learn-breadcrumb a[href='#learn']")?;
+    window.click(".learn-breadcrumb a")?;
     wait_for_text(window, "storage-warning", "could not be read")?;
     import(window, "{}")?;
     wait_for_text(window, "import-status", "Nothing was changed")?;
@@ -88,7 +88,7 @@ pub(super) fn survives_storage_and_network_failures(
     if !ctx.has_service_workers()? {
         return Ok(());
     }
-    window.wait_until("document.documentElement.dataset.offline === 'all'")?;
+    ctx.save_for_offline()?;
     let request =
         |path| window.run_async("await fetch(arguments[0])", &[ctx.host_url(path).into()]);
     request(GO_OFFLINE)?;

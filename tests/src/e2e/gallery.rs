@@ -58,7 +58,9 @@ pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), S
 pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // Make requests for JSON files, which hold the previews, fail.
     ctx.open_with_fault("missing", "json", "")?;
-    ctx.window.find(".previews-failed")?;
+    ctx.window.wait_until(super::IS_LIVE)?;
+    ctx.window.run("document.querySelector('.card').scrollIntoView()", &[])?;
+    ctx.window.find(".card-stage[data-failed]")?;
     ctx.window.click(".card-link")?;
     LabPage { ctx }.wait_until_open()
 }
@@ -67,13 +69,12 @@ pub(super) fn expands_a_topic_and_opens_a_variant(ctx: &mut TestContext<'_>) -> 
     ctx.open("#advisor")?;
     ctx.window.find("[data-role='advisor-link'][aria-current='page']")?;
     ctx.window.click("[data-role='examples-link']")?;
-    ctx.window.wait_until("document.activeElement.id === 'gallery'")?;
+    ctx.window.find(".example-index a[href*='one-order']")?;
     let card = ".card[data-scenario='one-order']";
     ensure(ctx.window.find_all(card)?.is_empty(), "the topic starts expanded")?;
-    ctx.window.find(".card-measured strong")?;
     ctx.window.click("[data-role='show-more']")?;
     ctx.window.click(&format!("{card} summary"))?;
-    ctx.window.click(&format!("{card} a[href='#gallery=stale-beside-cut']"))?;
+    ctx.window.click(&format!("{card} a[href*='stale-beside-cut']"))?;
     LabPage { ctx }.wait_until_open()?;
     // The topic is still expanded on return.
     ctx.window.back()?;
@@ -82,13 +83,9 @@ pub(super) fn expands_a_topic_and_opens_a_variant(ctx: &mut TestContext<'_>) -> 
 
 pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    // The skip link must work before and after the cards load.
-    for selector in [".skip", ".topic:last-child .card"] {
-        ctx.window.find(selector)?;
-        ctx.window.run("document.querySelector('.skip').focus()", &[])?;
-        ctx.window.key("Enter")?;
-        ctx.window.wait_until("document.activeElement.id === 'gallery'")?;
-    }
+    ctx.window.run("document.querySelector('.skip').focus()", &[])?;
+    ctx.window.key("Enter")?;
+    ctx.window.wait_until("document.activeElement.id === 'gallery'")?;
     ctx.window.click("[data-role='topics'] button:nth-child(5)")?;
     ctx.window.wait_until(
         "document.activeElement.matches('h2') && document.activeElement.textContent === 'Consensus'

@@ -10,27 +10,19 @@ fn text_of(ctx: &TestContext<'_>, selector: &str) -> Result<String, String> {
     Ok(content.as_str().unwrap_or_default().to_owned())
 }
 
-pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn filters_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
-    ctx.window.click("[data-role='gallery-search']")?;
-    ctx.window.type_text("clock lease")?;
-    let visible_cards = "[...document.querySelectorAll('.card')].filter(card => card.offsetParent)";
-    ctx.window.wait_until(&format!("{visible_cards}.length > 0 && {visible_cards}.length < 10"))?;
+    ctx.window.click("[data-role='gallery-level'] option:last-child")?;
+    ctx.window.find("[data-role='matches'] .card")?;
     let count = text_of(ctx, "[data-role='gallery-count']")?;
     ensure(count.contains(" of "), format!("the count says {count:?}"))?;
-    ctx.window.type_text(" xyzzy")?;
-    ctx.window.wait_until(&format!("{visible_cards}.length == 0"))?;
-    // Choosing a topic clears the search.
+    // Choosing a topic clears the filters.
     ctx.window.click("[data-role='topics'] button")?;
     ctx.window.wait_until("document.activeElement.id === 'topic-0'")?;
     ctx.window.click(".path:nth-child(2) summary")?;
-    ctx.window.click(".path li a[href='#gallery=raft-election']")?;
+    ctx.window.click(".path li a[href*='raft-election']")?;
     let lab = LabPage { ctx };
     lab.wait_until_open()?;
-    // The lab replaces the gallery name in the URL with the encoded scenario, which is longer.
-    lab.ctx
-        .window
-        .wait_until("!location.hash.includes('gallery=') && location.hash.length > 40")?;
     // Follow the link to the next scenario on the learning path.
     lab.ctx.window.click("[data-role='next-step']")?;
     lab.ctx

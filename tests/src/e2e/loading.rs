@@ -63,7 +63,7 @@ pub(super) fn shows_progress(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let fraction = "new DOMMatrix(document.getElementById('shell-progress').style.transform).a";
     ctx.window.wait_until(&format!("Math.abs({fraction} - 0.5) < 0.01"))?;
     ctx.wait_for_status("No data received")?;
-    ctx.window.find(".hero [data-live]").map(drop)
+    ctx.window.find("#app .hero [data-live]").map(drop)
 }
 
 /// Detects intermittent hangs at startup.
@@ -133,8 +133,7 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
     if !ctx.has_service_workers()? {
         return Ok(());
     }
-    // A visit to the start page saves the whole site.
-    ctx.window.wait_until("document.documentElement.dataset.offline === 'all'")?;
+    ctx.save_for_offline()?;
     let host = |path: &str| ctx.host_url(path);
     let (go_offline, go_online, redeploy) = (host(GO_OFFLINE), host(GO_ONLINE), host(REDEPLOY));
     let fetch = "await fetch(arguments[0])";
@@ -150,6 +149,7 @@ pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(),
         lab.wait_for_scenario_text("Four nodes")?;
         // The logo leads to the gallery, whose cards must show their measurements offline too.
         lab.ctx.window.click(".wordmark")?;
+        lab.ctx.window.run("document.querySelector('.card').scrollIntoView()", &[])?;
         lab.ctx.window.find(".card-measured strong").map(drop)
     });
     // Redeploying also brings the server back. The next load must use only the new build's files.
@@ -171,7 +171,7 @@ pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
         setTimeout(() => { location.hash = ''; }, 200)";
     window.run_async(grow, &[])?;
-    window.wait_until("!window.isOld && document.querySelector('.hero [data-live]')")?;
+    window.wait_until("!window.isOld && document.querySelector('#app .hero [data-live]')")?;
     let size = "return (await wasmBindings.default()).memory.buffer.byteLength";
     let bytes = window.run_async(size, &[])?.as_u64().unwrap_or(u64::MAX);
     ensure(bytes < 64 << 20, format!("the start page holds {bytes} bytes"))

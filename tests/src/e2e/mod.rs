@@ -37,6 +37,7 @@ mod long_runs;
 mod mechanisms;
 mod overlap;
 pub mod package;
+mod pages;
 mod parts;
 mod picture;
 mod placement;
@@ -60,6 +61,8 @@ mod transfers;
 pub mod vectors;
 mod wording;
 
+use std::path::Path;
+
 use self::report::Outcome;
 use crate::static_server::BLANK;
 use crate::webdriver::Window;
@@ -80,7 +83,7 @@ const EXCLUSIVE_FLOW: &str = "robustness::respects_reduced_motion";
 /// Flows that `cargo xtask test` runs in Chromium.
 const MAIN_FLOWS: &[Flow] = flows![
     startup::starts_under_a_base_path,
-    startup::static_page_matches_the_mounted_one,
+    pages::lesson_is_readable_without_the_engine,
     gallery::hero_controls_work,
     gallery::card_opens_its_scenario,
     loading::every_lab_plays,
@@ -110,6 +113,8 @@ const MAIN_FLOWS: &[Flow] = flows![
     robustness::panic_preserves_scenario,
     loading::works_offline_and_updates,
     parts::edit_brings_in_another_lab,
+    pages::paths_survive_back_forward_and_reload,
+    pages::search_works_by_keyboard_without_the_engine,
     loading::enforces_csp,
     loading::loads_without_csp_violations,
 ];
@@ -117,6 +122,9 @@ const MAIN_FLOWS: &[Flow] = flows![
 /// A script that is true unless the page is waiting for a part of its code, such as a lab.
 pub const HAS_NO_PENDING_DOWNLOAD: &str =
     "!document.querySelector('[data-role=download]:not(.failed)')";
+
+/// A script that is true once the application has taken over from the static page.
+pub const IS_LIVE: &str = "document.querySelector('#app:not([inert])')";
 
 /// Flows that `cargo xtask test --full` adds.
 const OTHER_FLOWS: &[Flow] = flows![
@@ -129,11 +137,16 @@ const OTHER_FLOWS: &[Flow] = flows![
     // A release build is split into parts, such as one for each lab, that load on demand.
     parts::start_page_shows_without_the_sql_engine,
     parts::link_loads_only_its_lab,
-    parts::link_shows_its_preview_while_loading,
+    parts::reader_does_not_wait_for_a_lab,
     parts::failed_download_is_retried,
     parts::link_opens_offline_afterwards,
-    startup::links_work_while_loading,
-    startup::remembers_a_click_while_loading,
+    pages::takeover_keeps_the_readers_place,
+    pages::takeover_moves_nothing_and_passes_axe_audit,
+    pages::remembers_a_click_while_loading,
+    pages::search_finds_lessons_and_every_kind_of_page,
+    pages::unknown_address_leads_back_to_the_site,
+    pages::path_opens_offline,
+    pages::downloads_stay_within_their_limits,
     gallery::hero_recovers_from_repeated_kills,
     wording::playgrounds_use_plain_words,
     wording::scan_finds_each_kind_of_offense,
@@ -141,7 +154,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     gallery::navigates_by_topic,
     gallery::expands_a_topic_and_opens_a_variant,
     // A path is a learning path: a suggested sequence of scenarios.
-    guidance::searches_gallery_and_follows_path,
+    guidance::filters_gallery_and_follows_path,
     advisor::pins_exports_and_opens_an_example,
     advisor::follows_the_settings_into_a_running_cluster,
     advisor::rejects_a_wrong_file_and_shares_without_values,
@@ -302,6 +315,8 @@ const CLEAR_STORAGE: &str = "const clear = async () => {
 /// State of one end-to-end test.
 pub struct TestContext<'a> {
     pub window: &'a Window,
+    /// The directory of the build under test.
+    pub dist: &'a Path,
     /// Base URL, with a trailing slash.
     pub address: String,
     /// Printed even if the test passes.
@@ -314,8 +329,15 @@ pub struct TestContext<'a> {
 
 impl<'a> TestContext<'a> {
     #[must_use]
-    pub fn new(window: &'a Window, address: String) -> Self {
-        Self { window, address, notes: Vec::new(), page_started: false, skip_reasons: Vec::new() }
+    pub fn new(window: &'a Window, dist: &'a Path, address: String) -> Self {
+        Self {
+            window,
+            dist,
+            address,
+            notes: Vec::new(),
+            page_started: false,
+            skip_reasons: Vec::new(),
+        }
     }
 
     /// Records that a check cannot run in this browser or on this build.
@@ -345,6 +367,12 @@ impl<'a> TestContext<'a> {
             self.skip("offline use needs service workers, which this browser lacks");
         }
         Ok(is_supported)
+    }
+
+    /// Presses the button that saves the whole site, and waits until it has done so.
+    fn save_for_offline(&self) -> Result<(), String> {
+        self.window.click("[data-role=save-offline]")?;
+        self.window.wait_until("document.documentElement.dataset.offline === 'all'")
     }
 
     /// Opens the page with all panels expanded and no other stored state.
@@ -391,8 +419,7 @@ impl<'a> TestContext<'a> {
         // A fragment change alone does not reload, so go through a blank page.
         self.go_blank()?;
         self.window.navigate(&format!("{}{url_suffix}", self.address))?;
-        // The loader sets this global once the WebAssembly module has started.
-        self.window.wait_until("window.wasmBindings")?;
+        self.window.wait_until(IS_LIVE)?;
         self.window.wait_until(HAS_NO_PENDING_DOWNLOAD)?;
         self.page_started = true;
         Ok(())

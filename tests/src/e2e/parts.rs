@@ -6,7 +6,7 @@
 use shardlab::session::encode_link;
 
 use super::lab::{self, LabPage};
-use super::{RING_SCENARIO, TestContext, ensure};
+use super::{IS_LIVE, RING_SCENARIO, TestContext, ensure};
 use crate::static_server::{GO_OFFLINE, GO_ONLINE};
 
 const DOWNLOAD: &str = "[data-role=download]";
@@ -21,7 +21,7 @@ const LOADED_PARTS: &str = r"return performance.getEntriesByType('resource')
 /// Whether the page under test is split. If not, this records a skip.
 fn is_split(ctx: &mut TestContext<'_>) -> Result<bool, String> {
     lab::open(ctx, RING_SCENARIO)?;
-    let lists_parts = "return (await (await fetch('./offline.js')).text()).includes('/split_')";
+    let lists_parts = "return (await (await fetch(document.querySelector('link[rel=engine]').dataset.root + 'offline.js')).text()).includes('/split_')";
     let is_split = ctx.window.run_async(lists_parts, &[])? == true;
     if !is_split {
         ctx.skip("this build is not split");
@@ -52,24 +52,17 @@ pub(super) fn link_loads_only_its_lab(ctx: &mut TestContext<'_>) -> Result<(), S
     Ok(())
 }
 
-pub(super) fn link_shows_its_preview_while_loading(
-    ctx: &mut TestContext<'_>,
-) -> Result<(), String> {
-    // The static page shows the preview first, and the application keeps it until the lab arrives.
-    let slow_files =
-        if is_split(ctx)? { &["_bg.wasm", "split_raft.wasm"][..] } else { &["_bg.wasm"] };
-    for file in slow_files {
-        ctx.open_with_fault("stalled", file, RAFT_EXAMPLE)?;
-        if *file != "_bg.wasm" {
-            ctx.window.find(DOWNLOAD)?;
-        }
-        let is_shown =
-            "document.querySelector('.shell-preview .board')?.getBoundingClientRect().width > 100";
-        ctx.window.wait_until(is_shown).map_err(|error| format!("{file}: {error}"))?;
-        ctx.window.find(RAFT_PICTURE)?;
-        ensure(ctx.window.find_all(".shell-preview")?.is_empty(), "the preview has stayed")?;
+/// A link in the running application shows its page's recording while the page's lab downloads.
+pub(super) fn reader_does_not_wait_for_a_lab(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    if !is_split(ctx)? {
+        return Ok(());
     }
-    Ok(())
+    ctx.open_with_fault("stalled", "split_raft.wasm", "learn/")?;
+    ctx.window.wait_until(IS_LIVE)?;
+    ctx.window.click("[data-document='lessons/leader-election'] > a")?;
+    ctx.window.click("#shell [data-role=continue]")?;
+    ctx.window.find("#shell .story[data-beat='2']")?;
+    ctx.window.find("#app:not([inert]) .story[data-beat='2']").map(drop)
 }
 
 pub(super) fn start_page_shows_without_the_sql_engine(
@@ -79,12 +72,13 @@ pub(super) fn start_page_shows_without_the_sql_engine(
         return Ok(());
     }
     ctx.open_with_fault("missing", "split_sql.wasm", "")?;
-    // The gallery is listed and the still stays, but the still does not come to life.
-    ctx.window.find(".card")?;
-    ctx.window.find(".hero-still .picture-node")?;
-    ctx.window.find(RETRY)?;
+    // The recording stays, and offers to try again.
+    ctx.window.find("#shell .hero .picture-node")?;
+    ctx.wait_for_status("The SQL engine could not be loaded")?;
+    ctx.window.find(".shell-load button")?;
     // The other labs do not depend on the missing one.
-    ctx.window.click(".hero-questions a[href*='reads-lease-drift']")?;
+    ctx.window.click("#shell .hero-questions a[href*='reads-lease-drift']")?;
+    ctx.window.wait_until(IS_LIVE)?;
     LabPage { ctx }.wait_until_open()
 }
 
@@ -96,15 +90,14 @@ pub(super) fn failed_download_is_retried(ctx: &mut TestContext<'_>) -> Result<()
         [("truncated", "incomplete or damaged"), ("missing", "reload the page")]
     {
         ctx.open_with_fault(fault, "split_raft.wasm", RAFT_EXAMPLE)?;
-        LabPage { ctx }.wait_for_text(DOWNLOAD, expected)?;
+        ctx.wait_for_status(expected)?;
     }
     // The connection fails once the page has started, and is back before the user presses Retry.
     lab::open(ctx, RING_SCENARIO)?;
     set_connection(ctx, GO_OFFLINE)?;
-    ctx.window.run(
-        "window.isSameDocument = true; location.hash = arguments[0]",
-        &[RAFT_EXAMPLE.into()],
-    )?;
+    let raft_link = encode_link(super::raft::RAFT_SCENARIO);
+    ctx.window
+        .run("window.isSameDocument = true; location.hash = arguments[0]", &[raft_link.into()])?;
     let failed = LabPage { ctx }.wait_for_text(DOWNLOAD, "The Raft lab could not be loaded");
     set_connection(ctx, GO_ONLINE)?;
     failed?;

@@ -125,7 +125,7 @@ impl Runner<'_> {
                     // A failed flow may leave any state behind, so its window is not reused.
                     let ServedWindow { window, server } =
                         reusable_window_and_server.take().map_or_else(|| self.open(engine), Ok)?;
-                    let mut ctx = TestContext::new(&window, server.address());
+                    let mut ctx = TestContext::new(&window, &self.options.dist, server.address());
                     let result = flow(&mut ctx).and_then(|()| ensure_no_blocked_styles(&window));
                     ctx.notes.iter().for_each(|remark| println!("note: {name}: {remark}"));
                     let Err(error) = result else {

@@ -155,6 +155,13 @@ impl Window {
         self.post("/window/rect", &json!({ "width": width, "height": height })).map(drop)
     }
 
+    /// Gives the page exactly this width and height, whatever the toolbars take. Chromium only.
+    pub fn set_viewport(&self, [width, height]: [u32; 2]) -> Result<(), String> {
+        let metrics =
+            json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
+        self.devtools("Emulation.setDeviceMetricsOverride", &metrics).map(drop)
+    }
+
     /// Runs a function body in the page. Retries on JavaScript errors, as an element may not exist
     /// yet.
     pub fn run(&self, script: &str, arguments: &[Value]) -> Result<Value, String> {

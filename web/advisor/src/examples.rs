@@ -44,7 +44,8 @@ impl Example {
     pub(crate) async fn fetch(&self) -> Option<Vec<File>> {
         let mut files = Vec::new();
         for name in self.files {
-            let request = window().fetch_with_str(&format!("./advisor/{}/{name}", self.directory));
+            let url = shardlab_ui::url::of_file(&format!("advisor/{}/{name}", self.directory));
+            let request = window().fetch_with_str(&url);
             let response: Response = JsFuture::from(request).await.ok()?.unchecked_into();
             if !response.ok() {
                 return None;
@@ -59,7 +60,7 @@ impl Example {
 pub(crate) fn links() -> AnyView {
     let link = |example: &'static Example| {
         view! {
-            <a class="card" href=crate::route(example.directory).to_fragment()
+            <a class="card" href=crate::route(example.directory).href()
                 data-role="advisor-example">
                 <strong>{example.title}</strong>
                 <span>{example.description}</span>

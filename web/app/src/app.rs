@@ -1,9 +1,10 @@
 //! The root component and its router.
 //!
-//! Routes live in the URL fragment, so the page works from any folder of a static host and
-//! scenarios never reach a server. `leptos_router` matches only paths, which is why it is not used.
+//! A route is in the URL's path or in its fragment (see `shardlab_ui::url`). The page must work in
+//! any directory of a static host, and scenarios must never reach a server. `leptos_router` matches
+//! only paths, which is why it is not used.
 //!
-//! A few fragments, such as `#learn`, name a page. Any other is a link to a scenario, and opens the
+//! A few routes, such as `learn`, name a page. Any other is a link to a scenario, and opens the
 //! lab page. From then on the URL follows the player, so that Back undoes an edit and the address
 //! bar can always be shared. The crate's documentation defines the terms.
 
@@ -19,16 +20,16 @@ use shardlab_ui::download::Download;
 use shardlab_ui::lab::{Labs, use_labs};
 use shardlab_ui::player::playback::wall_clock_ms;
 use shardlab_ui::player::{Player, StageMode, speed};
+use shardlab_ui::shell;
 use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
-use crate::pages::gallery::{self, Gallery, GalleryState};
-use crate::pages::hero::HeroStill;
+use crate::pages::gallery::{Gallery, GalleryState};
 use crate::pages::lab::{self, Lab};
 use crate::pages::planner::Planner;
 use crate::pages::playground::Playground;
 use crate::pages::scenarios;
-use crate::pages::site_header::{LEARN_ROUTE, SiteHeader};
+use crate::pages::site_header::SiteHeader;
 use crate::panels::download::after_downloads;
 use crate::panels::history::OpenHistoryImport;
 use crate::saved::Autosave;
@@ -42,6 +43,7 @@ const SLOW_OPEN_MS: f64 = 25.0;
 const SCROLL_RETRIES: u32 = 60;
 /// Wasm memory cannot shrink. Above this size, returning to the start page reloads it.
 const RELOAD_ABOVE_BYTES: u32 = 128 << 20;
+const SITE_TITLE: &str = "Shardlab: build, run, break and measure distributed data systems";
 /// Published links to this route must keep opening.
 const FORMER_ADVISOR_ROUTE: &str = "choose-key";
 
@@ -78,6 +80,7 @@ enum Route {
     Learn,
     /// The start page, with the gallery.
     Start,
+    Examples,
     Advisor,
     Planner,
     Playground,
@@ -88,10 +91,11 @@ enum Route {
 impl Route {
     fn of(url_state: &UrlState) -> Self {
         match url_state.encoded_scenario.as_str() {
-            "" | gallery::EXAMPLES_ROUTE => Self::Start,
+            "" => Self::Start,
+            url::EXAMPLES_ROUTE => Self::Examples,
             url::PLANNER_ROUTE => Self::Planner,
             url::NEW_ROUTE => Self::Playground,
-            link if link.split('/').next() == Some(LEARN_ROUTE) => Self::Learn,
+            link if link.split('/').next() == Some(url::LEARN_ROUTE) => Self::Learn,
             link if link.split('/').next() == Some(url::ADVISOR_ROUTE) => Self::Advisor,
             FORMER_ADVISOR_ROUTE => Self::Advisor,
             _ => Self::Lab,
@@ -101,35 +105,27 @@ impl Route {
 
 /// The application.
 #[component]
-pub fn App(
-    labs: &'static Labs,
-    learn_page: LazyPage,
-    advisor_page: LazyPage,
-    /// The recorded picture of the gallery example that is being opened.
-    link_preview: ViewFn,
-    /// The recorded first frame of the start page's run.
-    hero_still: ViewFn,
-) -> impl IntoView {
+pub fn App(labs: &'static Labs, learn_page: LazyPage, advisor_page: LazyPage) -> impl IntoView {
     provide_context(labs);
-    provide_context(HeroStill(hero_still));
     // Setting this flag makes the next operation history view start with its import form open.
     provide_context(OpenHistoryImport(RwSignal::new(false)));
-    // Changes only when the user navigates: history calls do not fire `hashchange`.
+    // Changes only when the user navigates: history calls do not fire `popstate`.
     let (url_state, set_url_state) = signal(url::current());
     let route = Memo::new(move |_| url_state.with(Route::of));
-    let gallery_state = GalleryState::default();
-    let gallery_scroll = StoredValue::new(None::<f64>);
-    let _ = use_event_listener(window(), ev::hashchange, move |_| {
+    let [start, examples] = [true, false].map(GalleryState::new);
+    let _ = use_event_listener(window(), ev::popstate, move |_| {
         let next = url::current();
         match (route.get_untracked(), Route::of(&next)) {
-            (Route::Start, _) => gallery_scroll.set_value(window().scroll_y().ok()),
+            (Route::Start, _) => start.scroll.set_value(window().scroll_y().ok()),
+            (Route::Examples, _) => examples.scroll.set_value(window().scroll_y().ok()),
             (Route::Lab, Route::Start) => reload_if_memory_is_large(),
             _ => {}
         }
         set_url_state.set(next);
     });
     move || match route.get() {
-        Route::Start => EitherOf6::A(start_page(gallery_state, gallery_scroll.get_value())),
+        Route::Start => EitherOf6::A(gallery_page(SITE_TITLE, start)),
+        Route::Examples => EitherOf6::A(gallery_page("Examples · Shardlab", examples)),
         Route::Advisor => {
             enter_page("Advisor");
             EitherOf6::B(advisor_page.open(url_state))
@@ -143,51 +139,46 @@ pub fn App(
             EitherOf6::D(view! { <Playground /> })
         }
         Route::Learn => EitherOf6::E(learn_page.open(url_state)),
-        Route::Lab => EitherOf6::F(view! { <LabRoute url_state preview=link_preview.clone() /> }),
+        Route::Lab => EitherOf6::F(view! { <LabRoute url_state /> }),
     }
 }
 
-/// The start page. `previous_scroll` is the position at which the user last left it, if they have.
-fn start_page(state: GalleryState, previous_scroll: Option<f64>) -> impl IntoView {
-    document().set_title("Shardlab: build, run, break and measure distributed data systems");
-    // A link to the examples scrolls to them instead of to the previous position.
-    let scroll = if gallery::is_examples_route() { None } else { previous_scroll };
-    if let Some(offset) = scroll {
-        request_animation_frame(move || scroll_to(offset, SCROLL_RETRIES));
-    }
-    view! { <Gallery is_return_visit=scroll.is_some() state=state /> }
+/// Shows the gallery where the user last left it.
+fn gallery_page(title: &str, state: GalleryState) -> AnyView {
+    document().set_title(title);
+    let offset = state.scroll.get_value().unwrap_or_default();
+    request_animation_frame(move || restore_scroll(offset, SCROLL_RETRIES));
+    view! { <Gallery state /> }.into_any()
 }
 
 /// Names the browser tab after a page, and scrolls to the top.
 fn enter_page(name: &str) {
     document().set_title(&format!("{name} · Shardlab"));
-    scroll_to(0.0, /* retries */ 0);
+    shell::scroll_to(0.0);
 }
 
 /// Mounts a fresh lab page for each scenario that the user navigates to.
 #[component]
-fn LabRoute(url_state: ReadSignal<UrlState>, preview: ViewFn) -> impl IntoView {
+fn LabRoute(url_state: ReadSignal<UrlState>) -> impl IntoView {
     // `For` remounts its child when the key changes, so a new generation discards the old player.
     let generation = RwSignal::new(0_u32);
     let reopen = Callback::new(move |()| generation.update(|count| *count += 1));
-    let (labs, preview) = (use_labs(), StoredValue::new(preview));
-    let missing =
-        move || labs.missing_download(&resolve_link(&url_state.read().encoded_scenario).text);
+    let labs = use_labs();
+    let missing = move || {
+        let link = &url_state.read().encoded_scenario;
+        let example = url::gallery_name(link).and_then(scenarios::header);
+        let text_download = example.and_then(|example| example.text().err());
+        text_download.or_else(|| labs.missing_download(&resolve_link(link).text))
+    };
     let frame = move |status| {
-        scroll_to(0.0, /* retries */ 0);
-        // The user may go on to another link while this one is loading.
-        Effect::new(move || {
-            url_state.track();
-            shardlab_ui::shell::show_link_preview();
-        });
+        shell::scroll_to(0.0);
         // The style sheet shows the text only if the download has failed.
         let text = move || resolve_link(&url_state.read().encoded_scenario).text;
         let details = view! {
-            <label class="download-scenario">
+            <label class="download-scenario" hidden=move || text().is_empty()>
                 "Your scenario"
                 <textarea readonly prop:value=text></textarea>
             </label>
-            {preview.read_value().run()}
         };
         loading_page(status, Some(details.into_any()))
     };
@@ -218,10 +209,10 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         ready.try_set(true);
     };
     set_timeout(show_lab, Duration::ZERO);
-    scroll_to(0.0, /* retries */ 0);
+    shell::scroll_to(0.0);
     // A link to a moment opens paused, unless it continues a run in the playground.
     if !is_embedded && (initial.builder || initial.time_micros.is_none()) {
-        player.play();
+        shell::when_uncovered(move || player.play());
     }
     Effect::new(move || {
         player.text.track();
@@ -241,6 +232,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
         // time until the download has completed.
         let needs_new_page = url_state.embed != is_embedded
             || notice.is_some()
+            || text.is_empty() && url::gallery_name(&url_state.encoded_scenario).is_some()
             || player.labs.missing_download(&text).is_some();
         if !needs_new_page && same_scenario(&player.text.read_untracked(), &text) {
             autosave.rebase(&text);
@@ -258,7 +250,7 @@ fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>
     );
 
     let placeholder = || {
-        view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> }
+        view! { <main class="shell-body" data-pending><p role="status">"Opening the lab …"</p></main> }
     };
     view! {
         <Show when=move || ready.get() fallback=placeholder>
@@ -285,16 +277,12 @@ fn restore(player: Player, text: &str, url_state: &UrlState) {
 /// last read or written.
 fn write_url(state: &UrlState, synced_link: StoredValue<String>) {
     let current = url::current();
-    let links_differ = current.encoded_scenario != state.encoded_scenario;
-    // If the URL is the side that has changed, the user has navigated and the `hashchange` event
-    // may still be pending. Writing now would undo the navigation, so skip one update.
-    let has_url_changed = current.encoded_scenario != *synced_link.read_value();
-    if links_differ && has_url_changed {
-        synced_link.set_value(current.encoded_scenario);
-        return;
+    // If the URL has changed, the user has navigated and the `popstate` event may still be pending.
+    // Writing now would undo the navigation, so skip one update.
+    if current.encoded_scenario == *synced_link.read_value() && !untrack(shell::is_covered) {
+        record_in_history(state);
     }
-    record_in_history(state);
-    synced_link.set_value(state.encoded_scenario.clone());
+    synced_link.set_value(url::current().encoded_scenario);
 }
 
 /// Puts the lab page's state in the address bar. An edit adds a history entry, so that Back undoes
@@ -304,18 +292,21 @@ pub(crate) fn record_in_history(state: &UrlState) {
     let (old_link, new_link) = (&current.encoded_scenario, &state.encoded_scenario);
     // A gallery link or a damaged one differs from the player's link without any edit. If that
     // added an entry, Back would return to the old link, which would add the entry again.
-    let is_edited =
-        old_link != new_link && resolve_link(old_link).text != resolve_link(new_link).text;
-    if is_edited {
-        url::push(state);
-    } else if current != *state {
-        url::replace(state);
+    if old_link != new_link && resolve_link(old_link).text != resolve_link(new_link).text {
+        return url::push(state);
+    }
+    // An example keeps its own address until it is edited.
+    let link = if url::gallery_name(old_link).is_some() { old_link } else { new_link };
+    let state = UrlState { encoded_scenario: link.clone(), ..state.clone() };
+    if current != state {
+        url::replace(&state);
     }
 }
 
 /// The scenario that a link stands for.
 struct ResolvedLink {
-    /// If the link is damaged, this is the part that could be recovered.
+    /// If the link is damaged, this is the part that could be recovered. It is empty while an
+    /// example is being fetched.
     text: String,
     /// Explains why the link is damaged or unknown.
     notice: Option<Notice>,
@@ -323,9 +314,10 @@ struct ResolvedLink {
 
 fn resolve_link(link: &str) -> ResolvedLink {
     if let Some(name) = url::gallery_name(link) {
-        let text = scenarios::source_of(name);
+        let example = scenarios::header(name);
+        let text = example.and_then(|example| example.text().ok()).unwrap_or_default().to_owned();
         let not_found = || format!("Scenario “{name}” was not found in the gallery.");
-        let notice = text.is_empty().then(|| Notice::new(NoticeLevel::Error, not_found()));
+        let notice = example.is_none().then(|| Notice::new(NoticeLevel::Error, not_found()));
         return ResolvedLink { text, notice };
     }
     match decode_link(link) {
@@ -350,10 +342,10 @@ fn same_scenario(open: &str, linked: &str) -> bool {
 }
 
 /// Scrolls to `y`, retrying on later frames while the page is too short.
-fn scroll_to(y: f64, retries: u32) {
-    window().scroll_to_with_x_and_y(0.0, y);
+fn restore_scroll(y: f64, retries: u32) {
+    shell::scroll_to(y);
     if retries > 0 && window().scroll_y().unwrap_or(y) + 1.0 < y {
-        request_animation_frame(move || scroll_to(y, retries - 1));
+        request_animation_frame(move || restore_scroll(y, retries - 1));
     }
 }
 

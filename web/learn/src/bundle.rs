@@ -1,60 +1,88 @@
-//! Fetches the bundles that `xtask/src/task/course.rs` builds: the course's documents, the source
-//! files and chapters of the guided tour that they cite, and the exercises. Each bundle is a JSON
-//! object that maps names to text, so a new lesson or exercise needs no recompilation.
+//! Chooses and parses the *bundles* of the course that a page needs.
+//!
+//! `xtask/src/task/data_files.rs` builds the bundles, so a new lesson or exercise needs no
+//! recompilation. Each is a JSON object that maps names to text. The *outline* has the index, the
+//! glossary and the introduction of every other document. With the bundle of one document, that is
+//! enough to show any of its steps. Only the pages that list many documents need the whole course.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
-use leptos::prelude::{document, window};
-use shardlab_app::pages::scenarios;
 use shardlab_exercises::Catalog;
-use wasm_bindgen::JsCast;
-use wasm_bindgen_futures::JsFuture;
-use web_sys::Response;
+use shardlab_ui::download::Download;
+use shardlab_ui::files;
 
 use crate::model::library::Library;
+use crate::{exercise, pages};
 
-/// Fetches and parses the course on first use, and then returns the cached copy. A failed fetch
-/// returns `None` and is not cached.
-pub(crate) async fn library() -> Option<&'static Library> {
-    static CACHE: OnceLock<Library> = OnceLock::new();
-    if let Some(library) = CACHE.get() {
-        return Some(library);
+const OUTLINE: &str = "course-outline.json";
+const WHOLE_COURSE: &str = "course.json";
+pub(crate) const EXERCISES: &str = "exercises.json";
+
+thread_local! {
+    /// The libraries that have been parsed, by the name of their last bundle.
+    static LIBRARIES: RefCell<BTreeMap<String, &'static Library>> = RefCell::default();
+}
+
+/// A library that can show the page at `path`, or else the next download that it needs.
+pub(crate) fn library(path: &str) -> Result<&'static Library, Download> {
+    if files::get(WHOLE_COURSE).is_none()
+        && let Some(library) = partial_library(path)?
+    {
+        return Ok(library);
     }
-    let files = fetch("engine", "data-course").await?;
-    let gallery = |name: &str| scenarios::header(name).map(|_| scenarios::source_of(name));
-    Some(CACHE.get_or_init(|| Library::parse(files, &gallery)))
+    parse(&[WHOLE_COURSE])
 }
 
-/// The text of a cited source file or a chapter of the tour, or `None` if it cannot be fetched.
-pub(crate) async fn source_file(path: String) -> Option<String> {
-    fetch("engine", "data-sources").await?.remove(&path)
-}
-
-/// The reason why there is no catalog of exercises.
-#[derive(Clone)]
-pub(crate) enum CatalogError {
-    Unavailable,
-    /// A parse error, which begins with the path of the file at fault.
-    Invalid(String),
-}
-
-/// Fetches and parses the exercises on first use, and then returns the cached copy.
-pub(crate) async fn catalog() -> Result<&'static Catalog, CatalogError> {
-    static CACHE: OnceLock<Catalog> = OnceLock::new();
-    if let Some(catalog) = CACHE.get() {
-        return Ok(catalog);
+/// `None` if the page lists many documents, or if `path` may be the former name of a step.
+fn partial_library(path: &str) -> Result<Option<&'static Library>, Download> {
+    match path.split('/').next().unwrap_or_default() {
+        "" | "index" => return Ok(None),
+        exercise::ROUTE | "tour" | "source" | "glossary" => return parse(&[OUTLINE]).map(Some),
+        _ => {}
     }
-    let files = fetch("exercises", "href").await.ok_or(CatalogError::Unavailable)?;
-    let catalog = Catalog::parse(&files).map_err(CatalogError::Invalid)?;
-    Ok(CACHE.get_or_init(|| catalog))
+    let mut ids = parse(&[OUTLINE])?.documents.keys();
+    let Some(id) = ids.find(|id| format!("{path}/").starts_with(&format!("{id}/"))) else {
+        return Ok(None);
+    };
+    let library = parse(&[OUTLINE, &format!("course/{id}.json")])?;
+    Ok(library.step(pages::split_beat(path).0).map(|_| library))
 }
 
-/// Fetches the bundle whose URL is in an attribute of the page's `link` element with this `rel`.
-async fn fetch(rel: &str, url_attribute: &str) -> Option<BTreeMap<String, String>> {
-    let link = document().query_selector(&format!("link[rel={rel}]")).ok()??;
-    let url = link.get_attribute(url_attribute)?;
-    let response = JsFuture::from(window().fetch_with_str(&url)).await.ok()?;
-    let body = JsFuture::from(response.unchecked_into::<Response>().text().ok()?).await.ok()?;
-    serde_json::from_str(&body.as_string()?).ok()
+/// The documents of a later bundle replace those of an earlier one.
+fn parse(bundles: &[&str]) -> Result<&'static Library, Download> {
+    let key = bundles.last().copied().unwrap_or_default();
+    if let Some(library) = LIBRARIES.with_borrow(|libraries| libraries.get(key).copied()) {
+        return Ok(library);
+    }
+    let mut texts = BTreeMap::new();
+    for bundle in bundles {
+        texts.extend(entries(files::require("the lessons", bundle)?));
+    }
+    // A bundle also has the gallery scenarios that its documents extend.
+    let (scenarios, documents): (BTreeMap<_, _>, _) =
+        texts.into_iter().partition(|(name, _)| name.starts_with("scenarios/"));
+    let gallery = |name: &str| scenarios.get(&format!("scenarios/{name}")).cloned();
+    let library = &*Box::leak(Box::new(Library::parse(documents, &gallery)));
+    LIBRARIES.with_borrow_mut(|libraries| libraries.insert(key.to_owned(), library));
+    Ok(library)
+}
+
+/// The text of a cited source file or of a chapter of the tour.
+pub(crate) fn source_file(path: &str) -> Result<&'static str, Download> {
+    // The path comes from a link, and must not lead out of the directory.
+    let path = path.replace("..", "").replace(['%', '\\'], "");
+    files::require("the file", &format!("sources/{path}.txt"))
+}
+
+/// The exercises, or their parse error, which begins with the path of the file at fault.
+pub(crate) fn catalog() -> Result<&'static Result<Catalog, String>, Download> {
+    static CACHE: OnceLock<Result<Catalog, String>> = OnceLock::new();
+    let json = files::require("the exercises", EXERCISES)?;
+    Ok(CACHE.get_or_init(|| Catalog::parse(&entries(json))))
+}
+
+fn entries(json: &str) -> BTreeMap<String, String> {
+    serde_json::from_str(json).unwrap_or_default()
 }

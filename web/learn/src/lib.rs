@@ -22,8 +22,9 @@ mod store;
 mod text_file;
 
 use leptos::prelude::*;
-use shardlab_app::pages::site_header::{LEARN_ROUTE, SiteHeader};
-use shardlab_ui::url::UrlState;
+use shardlab_app::pages::site_header::SiteHeader;
+use shardlab_app::panels::download::with_downloaded;
+use shardlab_ui::url::{LEARN_ROUTE, UrlState};
 
 pub use exercise::GradeProgramJob;
 
@@ -40,9 +41,8 @@ struct Route {
     visit: u32,
 }
 
-/// Shows the page that the URL names, once the course has loaded.
+/// Shows the page that the URL names, once its documents have loaded.
 pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
-    let library = LocalResource::new(bundle::library);
     let is_embedded = move || url_state.read().embed;
     let route = Memo::new(move |previous: Option<&Option<Route>>| {
         // `encoded_scenario` holds the route on pages that have no scenario.
@@ -51,17 +51,17 @@ pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
         let visit = previous.and_then(Option::as_ref).map_or(0, |route| route.visit + 1);
         Some(Route { path, is_embedded: is_embedded(), visit })
     });
-    let content = move || {
-        let Some(fetched) = library.get() else {
-            return view! { <p role="status">"Loading the course …"</p> }.into_any();
-        };
-        let Some(library) = fetched else { return pages::load_error("The course") };
-        let open = move |route: Route| untrack(|| pages::open(library, &route.path));
-        // `For` iterates over an `Option`, so it shows at most one page. Its key makes it discard
-        // that page and its player when the route changes.
-        view! { <For each=move || route.get() key=|route| route.clone() children=open /> }
-            .into_any()
+    let open = |Route { path, .. }: Route| {
+        let path = StoredValue::new(path);
+        let page = move |library| pages::open(library, &path.read_value());
+        untrack(|| {
+            with_downloaded(move || bundle::library(&path.read_value()), pages::waiting, page)
+        })
     };
+    // `For` iterates over an `Option`, so it shows at most one page. Its key makes it discard that
+    // page and its player when the route changes.
+    let content =
+        view! { <For each=move || route.get() key=|route| route.clone() children=open /> };
     view! {
         <div class="gallery-page learn" class:embedded=is_embedded>
             <Show when=move || !is_embedded()><SiteHeader /></Show>
@@ -73,7 +73,7 @@ pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
 
 /// The link to a page of the course. An embedded course stays embedded.
 fn href(path: &str) -> String {
-    page_url(path, shardlab_ui::url::current().embed).to_fragment()
+    page_url(path, shardlab_ui::url::current().embed).href()
 }
 
 /// The URL state that opens a page of the course, with or without the site header.

@@ -8,9 +8,9 @@ use std::collections::BTreeSet;
 
 use leptos::prelude::*;
 use leptos::tachys::html::element::custom;
-use shardlab_app::pages::site_header::LEARN_ROUTE;
 use shardlab_course::figure;
 use shardlab_ui::closeup::NameColors;
+use shardlab_ui::url::LEARN_ROUTE;
 use shardlab_ui::widgets::term::Term;
 
 use crate::model::glossary::{Glossary, TermMatch};
@@ -50,6 +50,7 @@ fn link_target(url: &str) -> String {
         Some(path) if path.is_empty() || path.starts_with('/') => {
             crate::href(path.trim_start_matches('/'))
         }
+        _ if url.starts_with('#') => shardlab_ui::url::href(url),
         _ => url.to_owned(),
     }
 }

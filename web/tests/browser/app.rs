@@ -32,12 +32,14 @@ async fn expect_url_of(scenario: &str) {
 #[wasm_bindgen_test]
 async fn back_and_forward_switch_pages() {
     let history = window().history().unwrap();
+    page::provide_example("txn-deadlock", RING);
     page::open("#").await;
     click(".card[data-scenario=txn-deadlock] a").await;
     page::find(".editor-field").await;
     let scenario = page::scenario();
-    // Replacing the gallery name with the full link must not add a history entry.
-    expect_url_of(&scenario).await;
+    // Writing the time into the example's address must not add a history entry.
+    let has_time = || window().location().hash().unwrap().starts_with("#gallery=txn-deadlock&at=");
+    wait_until("the URL to update", has_time).await;
 
     history.back().unwrap();
     page::find(".hero").await;

@@ -80,6 +80,7 @@ impl Case {
 
     async fn run(&self, interact: impl AsyncFn()) {
         let start_micros = self.start_ms * 1_000;
+        page::provide_example(self.name, self.scenario());
         page::open(&format!("#gallery={}&at={start_micros}&view=nodes", self.name)).await;
         expect_scenario(self.scenario()).await;
         expect_clock(start_micros).await;

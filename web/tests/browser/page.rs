@@ -11,7 +11,7 @@ use wasm_bindgen::prelude::*;
 use web_sys::{Element, Event, HtmlElement, HtmlTextAreaElement, MouseEvent};
 
 const TIMEOUT_MS: f64 = 30_000.0;
-const INDEX_HTML: &str = include_str!("../../../static/index.html");
+const MAIN_CSS: &str = include_str!("../../../static/style/main.css");
 static STYLESHEETS: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../static/style");
 
 thread_local! {
@@ -47,6 +47,11 @@ pub(crate) async fn open(url: &str) {
     MOUNTED.set(Some(Box::new(handle)));
 }
 
+/// Stands in for the download of an example, since the test server has no data files.
+pub(crate) fn provide_example(name: &str, text: &str) {
+    shardlab_ui::files::insert(&format!("scenarios/{name}.lab"), text.to_owned());
+}
+
 /// Unmounts the application and fails if it panicked or logged a warning.
 pub(crate) async fn close() {
     unmount().await;
@@ -63,9 +68,9 @@ fn assert_no_errors() {
     assert!(errors.is_empty(), "the page reported errors:\n{}", errors.join("\n"));
 }
 
-/// The stylesheets that index.html links, in order.
+/// The stylesheets that main.css imports, in order.
 fn stylesheet() -> String {
-    let names = INDEX_HTML.split('"').filter_map(|value| value.strip_prefix("style/"));
+    let names = MAIN_CSS.split('"').skip(1).step_by(2);
     names.map(|name| STYLESHEETS.get_file(name).unwrap().contents_utf8().unwrap()).collect()
 }
 

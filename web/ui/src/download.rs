@@ -7,16 +7,18 @@ use shardlab_layout::wording::capitalize;
 /// A handle to a file that is fetched on demand. The page and each web worker load their own copy.
 #[derive(Clone, Copy)]
 pub struct Download {
-    /// Completes the sentence "Loading …". Downloads are compared by name, so it must be unique.
+    /// Completes the sentence "Loading …". It must be unique, unless `file` differs.
     pub name: &'static str,
-    pub is_loaded: fn() -> bool,
+    /// The path of a data file, which the two functions receive. It is empty for code.
+    pub file: &'static str,
+    pub is_loaded: fn(&'static str) -> bool,
     /// May be called again, both during a download and after a failed one.
-    pub load: fn() -> PendingDownload,
+    pub load: fn(&'static str) -> PendingDownload,
 }
 
 impl PartialEq for Download {
     fn eq(&self, other: &Self) -> bool {
-        self.name == other.name
+        (self.name, self.file) == (other.name, other.file)
     }
 }
 
@@ -27,7 +29,7 @@ impl Download {
     /// This download, unless it has completed.
     #[must_use]
     pub fn if_missing(self) -> Option<Self> {
-        (!(self.is_loaded)()).then_some(self)
+        (!(self.is_loaded)(self.file)).then_some(self)
     }
 
     /// Loads the file.
@@ -36,6 +38,6 @@ impl Download {
     /// Returns a message for the user that names the file and the cause of the failure.
     pub async fn run(self) -> Result<(), String> {
         let explain = |cause| format!("{} could not be loaded. {cause}", capitalize(self.name));
-        (self.load)().await.map_err(explain)
+        (self.load)(self.file).await.map_err(explain)
     }
 }

@@ -113,12 +113,11 @@ const SVG_NAMESPACE: &str = "http://www.w3.org/2000/svg";
 
 /// Captures the visible drawing: the stage (the picture of the clusters), a space-time diagram, a
 /// timeline of client operations or a chart.
-#[must_use]
-pub fn capture_visible_drawing() -> Option<SvgImage> {
+pub async fn capture_visible_drawing() -> Option<SvgImage> {
     let source = document().query_selector(DRAWING_SELECTOR).ok()??;
     // A lab that is drawn in HTML has nothing in the stage's SVG, so the page stands in for it.
     if source.query_selector(":scope > :not(defs)").ok()?.is_none() {
-        return page::capture();
+        return page::capture().await;
     }
     let chart = source.closest(".chart").ok()?;
     let heading = chart.as_ref().and_then(|chart| chart.query_selector("h3").ok()??.text_content());

@@ -29,6 +29,7 @@ pub mod cluster;
 pub mod download;
 pub mod executor;
 pub mod export;
+pub mod files;
 pub mod key_map;
 pub mod lab;
 pub mod picture;

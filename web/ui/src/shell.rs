@@ -1,7 +1,55 @@
-//! Bindings to the page that hosts the module: its loader and crash screen (`static/load.mjs`), and
-//! its memory use.
+//! Bindings to the page that hosts the module: the script in `static/shell`, and the memory use.
+//!
+//! While the application loads, it is invisible and *covered* by a recording of the same page. A
+//! view marks itself with the attribute `data-pending` for as long as it waits for something, and
+//! the application takes over once no view does. `docs/design/loading.md` has the whole design.
 
+use std::sync::LazyLock;
+
+use leptos::prelude::*;
+use wasm_bindgen::closure::Closure;
 use wasm_bindgen::{JsCast, JsValue};
+
+/// Notified whenever the application is covered or takes over.
+static COVER_CHANGED: LazyLock<ArcTrigger> = LazyLock::new(|| {
+    let listener = Closure::<dyn Fn()>::new(|| COVER_CHANGED.notify()).into_js_value();
+    let _ = window().add_event_listener_with_callback("shardlab-cover", listener.unchecked_ref());
+    ArcTrigger::new()
+});
+
+/// Whether the reader sees a recording instead of the application. Reactive.
+///
+/// A covered view must hold still, so that it matches its recording when it takes over. It also
+/// must not save any progress, since the recorder visits every page in this state.
+#[must_use]
+pub fn is_covered() -> bool {
+    COVER_CHANGED.track();
+    document().document_element().is_some_and(|root| root.has_attribute("data-covered"))
+}
+
+/// Runs `action` once, as soon as the reader can see the calling view.
+pub fn when_uncovered(action: impl FnOnce() + 'static) {
+    let mut action = Some(action);
+    Effect::new(move || {
+        if let Some(action) = action.take_if(|_| !is_covered()) {
+            untrack(action);
+        }
+    });
+}
+
+/// Scrolls the window, unless its position belongs to the recording that covers the application.
+pub fn scroll_to(y: f64) {
+    if !untrack(is_covered) {
+        window().scroll_to_with_x_and_y(0.0, y);
+    }
+}
+
+/// The attribute `data-NAME` of the element on which the build describes the site, such as `root`
+/// for the path of its directory. Tests and workers have no such element.
+#[must_use]
+pub fn site_attribute(name: &str) -> Option<String> {
+    document().query_selector("link[rel=engine]").ok()??.get_attribute(&format!("data-{name}"))
+}
 
 /// Saves the current scenario for the crash screen.
 pub fn save_scenario_for_crash(text: &str) {
@@ -23,12 +71,6 @@ pub fn download_failure() -> String {
     let recorded = global("shardlabDownloadFailure").as_string();
     // Without a failed request, the browser must have refused the file's contents.
     recorded.unwrap_or_else(|| "The downloaded file is damaged.".to_owned())
-}
-
-/// Fills the static page's `.shell-preview` element with the recorded picture of the scenario in
-/// the address bar, if that is a gallery example.
-pub fn show_link_preview() {
-    call("shardlabShowLinkPreview", "");
 }
 
 /// The size of the module's linear memory.

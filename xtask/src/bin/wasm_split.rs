@@ -3,6 +3,10 @@
 //! `web/src/parts.rs` marks the parts, and Leptos's splitter moves them into files of their own. It
 //! also writes a *loader*, the script that fetches and links those files on demand.
 //!
+//! The splitter writes a file for every set of parts that share code, and most of those are tiny.
+//! They are concatenated into one *pack*, which costs a link a few kilobytes that it does not need
+//! and saves it some two hundred requests.
+//!
 //! Splitting must happen between the linker and wasm-bindgen, where Trunk, the page's bundler, has
 //! no hook. The post-build hook therefore runs this program, which starts again from the linker's
 //! output and replaces the files that Trunk staged.
@@ -16,6 +20,11 @@ use clap::Parser;
 use serde_json::json;
 use wasm_split_cli_support::{Options, transform};
 use xtask::shell::{self, command, root, run, target_dir};
+
+/// Shared files below this size go into the pack.
+const MAX_PACKED_BYTES: usize = 16_000;
+/// `static/parts.js` has this name too.
+const PACK: &str = "pack.wasm";
 
 #[derive(Parser)]
 struct Args {
@@ -57,19 +66,30 @@ fn main() -> Result<()> {
     ]);
     run(bindgen.arg("--out-dir").arg(&dist).arg(&main_before_bindgen))?;
     optimize(&dist.join(&main), &dist.join(&main))?;
-    fs::create_dir_all(dist.join(&parts_dir))?;
-    let mut sizes = BTreeMap::new();
+    let (mut sizes, mut pack_offsets, mut pack) = (BTreeMap::new(), BTreeMap::new(), Vec::new());
     for file in part_files {
         let name = file.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let optimized = dist.join(&parts_dir).join(&name);
-        optimize(&file, &optimized)?;
-        sizes.insert(name, fs::metadata(&optimized)?.len());
+        optimize(&file, &file)?;
+        let module = fs::read(&file)?;
+        sizes.insert(name.clone(), module.len());
+        if name.starts_with("chunk_") && module.len() < MAX_PACKED_BYTES {
+            pack_offsets.insert(name, pack.len());
+            pack.extend(module);
+        } else {
+            shell::write(&dist.join(&parts_dir).join(name), module)?;
+        }
     }
+    sizes.insert(PACK.to_owned(), pack.len());
+    shell::write(&dist.join(&parts_dir).join(PACK), pack)?;
 
     // `static/parts.js` goes before the loader and takes over its requests, so that the generated
     // code needs no editing.
-    let constants =
-        format!("const PARTS_DIR = {};\nconst PART_SIZES = {};\n", json!(parts_dir), json!(sizes));
+    let constants = format!(
+        "const PARTS_DIR = {};\nconst PART_SIZES = {};\nconst PACK_OFFSETS = {};\n",
+        json!(parts_dir),
+        json!(sizes),
+        json!(pack_offsets)
+    );
     let prelude = shell::read(&root().join("static/parts.js"))?;
     let script = shell::read(&work_dir.join(&loader))?;
     shell::write(&dist.join(loader), constants + &prelude + &script)

@@ -60,10 +60,12 @@ struct Component {
     texts: Vec<String>,
 }
 
-/// The notice of the page, which contains CodeMirror and QuickJS besides its Rust code.
+/// The notice of the page, which contains CodeMirror, Pagefind and QuickJS besides its Rust code.
 pub fn for_page() -> Result<String> {
     let lockfile = Lockfile::read()?;
-    let published = lockfile.packages.iter().filter(|package| !package.is_build_tool);
+    // Pagefind is a build tool, but copies its own script into the site.
+    let is_published = |package: &&Package| !package.is_build_tool || package.name == "pagefind";
+    let published = lockfile.packages.iter().filter(is_published);
     let mut components = rust_components("shardlab-web", WASM_TARGET)?;
     components.extend(published.map(npm_component).collect::<Result<Vec<_>>>()?);
     Ok(render("Shardlab's page", &components))
@@ -102,7 +104,9 @@ fn rust_components(package: &str, target: &str) -> Result<Vec<Component>> {
 
 fn npm_component(package: &Package) -> Result<Component> {
     npm::ensure_installed([package])?;
-    let mut texts = vec![shell::read(&package.dir.join("LICENSE"))?];
+    let license = package.dir.join("LICENSE");
+    let license = if license.is_dir() { license.join("LICENSE") } else { license };
+    let mut texts = vec![shell::read(&license)?];
     if package.name == quickjs::PACKAGE {
         // The package includes only its own license, and not those of the code that it compiles.
         texts.extend([include_str!("notices/quickjs.txt"), UNICODE_LICENSE].map(String::from));
@@ -213,7 +217,7 @@ mod tests {
     #[test]
     fn page_links_to_its_notice() -> Result<()> {
         let start_page = shell::read(&shell::root().join("web/app/src/pages/gallery.rs"))?;
-        assert!(start_page.contains(&format!(r#"href="{FILE}""#)));
+        assert!(start_page.contains(&format!(r#"of_file("{FILE}")"#)));
         Ok(())
     }
 }

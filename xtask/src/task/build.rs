@@ -1,8 +1,8 @@
 //! Builds the web page with Trunk, and the JavaScript package with wasm-pack.
 //!
-//! A development build of the page is one unoptimized wasm module. A release build is optimized for
-//! size and split into parts by the post-build hook (see `post_build`). Each function first
-//! installs the tools that it needs.
+//! A development build of the page is one unoptimized wasm module. A release build is optimized, split
+//! into parts by the post-build hook (see `post_build`), and then gets a recorded HTML file for each
+//! of its pages. Each function first installs the tools that it needs.
 
 use std::net::TcpListener;
 use std::path::{Path, PathBuf};
@@ -10,12 +10,13 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
+use xtask::browser::Engine;
 use xtask::licenses;
 use xtask::shell::{self, cargo, command, replace_once, root, run, target_dir};
 use xtask::tools::{self, Tool};
 
 use super::post_build::SPLIT_INPUT_VARIABLE;
-use super::{WASM_TARGET, install_javascript};
+use super::{WASM_TARGET, harness, install_javascript};
 
 const DEFAULT_PORT: u16 = 8080;
 
@@ -70,8 +71,18 @@ pub(super) fn dev_page() -> Result<PathBuf> {
     Ok(dist)
 }
 
-/// Builds the optimized page and returns its directory.
+/// Builds the optimized site with its recorded pages, and returns its directory.
 pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
+    // Fail now, and not after the build.
+    Engine::Chromium.find_or_install()?;
+    let dist = unrecorded_release_page()?;
+    let mut recorder = harness("pages")?;
+    run(recorder.arg(&dist).args(public_url.map(|url| format!("--public-url={url}"))))?;
+    Ok(dist)
+}
+
+/// Builds the optimized site as one HTML file, and returns its directory.
+pub(crate) fn unrecorded_release_page() -> Result<PathBuf> {
     Tool::WasmOpt.ensure_installed()?;
     let dist = root().join("dist");
     let mut trunk = trunk("build", &dist)?;
@@ -81,11 +92,6 @@ pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
     let module = target_dir().join(WASM_TARGET).join("wasm-release/shardlab-web.wasm");
     // The environment variable tells the hook which module to split.
     run(remap_paths(trunk.env(SPLIT_INPUT_VARIABLE, module)))?;
-    if let Some(url) = public_url {
-        let index = dist.join("index.html");
-        shell::write(&index, with_link_preview(&shell::read(&index)?, url)?)?;
-        shell::copy(&root().join("static/picture/lab.png"), &dist.join("picture.png"))?;
-    }
     inspect_artifacts(&dist)?;
     Ok(dist)
 }
@@ -170,18 +176,6 @@ pub(crate) fn parse_public_url(url: &str) -> Result<String> {
     Ok(format!("{}/", url.trim_end_matches('/')))
 }
 
-/// Adds the Open Graph tags that require absolute URLs.
-fn with_link_preview(html: &str, url: &str) -> Result<String> {
-    let tags = format!(
-        r#"<link rel="canonical" href="{url}" />
-    <meta property="og:url" content="{url}" />
-    <meta property="og:image" content="{url}picture.png" />
-    <meta property="og:image:alt" content="A running lab with nodes, messages and verdicts" />
-    <meta name="twitter:card" content="summary_large_image" />"#
-    );
-    replace_once(html, r#"<link rel="canonical" href="./" />"#, &tags)
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;
@@ -209,11 +203,8 @@ mod tests {
     }
 
     #[test]
-    fn link_preview_uses_the_public_url() -> Result<()> {
-        let url = parse_public_url("https://example.org/lab")?;
-        let html = with_link_preview(&shell::read(&root().join("static/index.html"))?, &url)?;
-        assert!(html.contains(r#"content="https://example.org/lab/picture.png""#));
-        assert!(with_link_preview("<head>", &url).is_err());
+    fn public_url_ends_in_a_slash() -> Result<()> {
+        assert_eq!(parse_public_url("https://example.org/lab")?, "https://example.org/lab/");
         Ok(())
     }
 

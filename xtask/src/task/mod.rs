@@ -5,7 +5,7 @@
 
 pub(crate) mod bench;
 pub(crate) mod build;
-mod course;
+mod data_files;
 pub(crate) mod fuzz;
 pub(crate) mod post_build;
 pub(crate) mod release;

@@ -1,28 +1,28 @@
 //! Completes the web page after Trunk, its bundler, has built it into `dist`.
 //!
-//! Trunk knows only the files that the HTML loads directly. This hook adds those that the wasm
-//! module loads later: the web worker, the course, the gallery previews, the exercises, the program
-//! editor and QuickJS. Each gets a hash of its content in its name, so that a browser never
-//! combines files of two versions.
+//! Trunk knows only the wasm module and its bindings. This hook bundles the style sheet and the
+//! script in `static/shell`, and adds the files that the module loads later: the web worker, the
+//! data files, the program editor and QuickJS. Each gets a hash of its content in its name, so that a
+//! browser never combines files of two versions.
 //!
 //! The hook then adds everything that depends on the finished files: the download size for the
 //! progress bar, the Content-Security-Policy, and the list of files that the service worker caches
 //! for offline use. Sizes and URLs reach the page as `data-` attributes of its
-//! `<link rel="engine">` element, which the wasm loader reads. The three files of the exercises
-//! have a link element each, such as `<link rel="editor">`.
+//! `<link rel="engine">` element, which the wasm loader reads. The editor and QuickJS have a link
+//! element each, such as `<link rel="editor">`.
 
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
 use sha2::{Digest, Sha256};
 use xtask::shell::{self, cargo, replace_once, root, short_hash};
-use xtask::{editor, licenses, quickjs};
+use xtask::{editor, licenses, npm, quickjs};
 
-use super::course::{self, Bundle};
+use super::data_files;
 
 /// Set by release builds to the path of the linker's output, which the hook then splits into the
 /// main module (`*_bg.wasm`) and the separately loaded parts (`*_parts/`).
@@ -37,32 +37,48 @@ pub(crate) fn run(dist: &Path) -> Result<()> {
     }
     let index = dist.join("index.html");
     // Browsers normalize line endings before hashing inline elements.
-    let html = merge_styles(&shell::read(&index)?.replace("\r\n", "\n"));
+    let html = shell::read(&index)?.replace("\r\n", "\n");
+    let style_url = write_hashed(dist, "shardlab", "css", bundle("style/main.css", &[])?)?;
+    let style_link = format!(r#"<link rel="stylesheet" href="{style_url}" />"#);
+    let html = replace_once(&html, "<!-- Style sheet -->", &style_link)?;
+    // The script is inline and not a module, so that it has chosen a still before the first paint.
+    let script = format!("<script>{}</script>", bundle("shell/main.js", &["--format=iife"])?);
+    let html = replace_once(&html, "<!-- Shell script -->", &script)?;
 
     // Add the files that the wasm module loads.
     let worker = shell::read(&root().join("static/worker.js"))?;
     let worker_url = write_hashed(dist, "worker", "js", &worker)?;
-    let previews = preview_records()?;
-    let previews_url = write_hashed(dist, "previews", "json", format!("[{}]", previews.join(",")))?;
-    let mut course_attributes = String::new();
-    for Bundle { name, json } in course::bundles()? {
-        let url = write_hashed(dist, name, "json", &json)?;
-        course_attributes += &format!(r#"data-{name}="{url}" "#);
-    }
+    let files_url = write_data_files(dist)?;
     let html = add_exercise_files(dist, &html)?;
     shell::write(&dist.join(licenses::FILE), licenses::for_page()?)?;
 
     let listing = list_files(dist, &index, &html)?;
-    // Link previews are not listed for offline use, because a cached page loads at once.
-    let link_previews_url = write_link_previews(dist, &previews)?;
     let FileListing { main_module_bytes, build_id, .. } = &listing;
-    let attributes = format!(
-        "{course_attributes}data-bytes=\"{main_module_bytes}\" data-worker=\"{worker_url}\" \
-         data-previews=\"{previews_url}\" data-link-previews=\"{link_previews_url}\" \
-         data-build=\"{build_id}\""
+    let link = format!(
+        "{ENGINE_LINK} data-bytes=\"{main_module_bytes}\" data-worker=\"{worker_url}\" \
+         data-files=\"{files_url}\" data-build=\"{build_id}\""
     );
-    shell::write(&index, complete_html(&html, &attributes)?)?;
+    shell::write(&index, with_policy(&replace_once(&html, ENGINE_LINK, &link)?)?)?;
+    let not_found = shell::read(&root().join("static/404.html"))?.replace("\r\n", "\n");
+    shell::write(&dist.join("404.html"), with_policy(&not_found)?)?;
     write_service_worker(dist, &listing)
+}
+
+/// Bundles and minifies a file in `static` with those that it imports.
+fn bundle(entry: &str, options: &[&str]) -> Result<String> {
+    let mut esbuild = npm::esbuild()?;
+    esbuild.args([entry, "--bundle", "--minify", "--charset=utf8"]).args(options);
+    shell::stdout(esbuild.current_dir(root().join("static")))
+}
+
+/// Writes the data files, and returns the URL of their directory.
+fn write_data_files(dist: &Path) -> Result<String> {
+    let files = data_files::collect()?;
+    let url = format!("./data-{}/", short_hash(json!(files).to_string()));
+    for (path, text) in files {
+        shell::write(&dist.join(&url).join(path), text)?;
+    }
+    Ok(url)
 }
 
 /// Writes the files that the exercises need, and returns `html` with a link to each. Browsers do
@@ -71,7 +87,6 @@ fn add_exercise_files(dist: &Path, html: &str) -> Result<String> {
     let files = [
         ("quickjs", "wasm", shell::read_bytes(&quickjs::ensure_built()?)?),
         ("editor", "js", editor::bundle()?.into_bytes()),
-        ("exercises", "json", course::exercises()?.into_bytes()),
     ];
     let mut links = String::new();
     for (name, extension, content) in files {
@@ -83,7 +98,8 @@ fn add_exercise_files(dist: &Path, html: &str) -> Result<String> {
 
 /// The finished files of the page, other than its HTML.
 struct FileListing {
-    urls: Vec<String>,
+    /// The size of each file, by its URL.
+    sizes: BTreeMap<String, u64>,
     main_module_bytes: u64,
     /// A hash that changes whenever the HTML or one of the files does.
     build_id: String,
@@ -91,7 +107,7 @@ struct FileListing {
 
 /// Lists the files in `dist` except `index`, whose contents are `html`.
 fn list_files(dist: &Path, index: &Path, html: &str) -> Result<FileListing> {
-    let mut urls = Vec::new();
+    let mut sizes = BTreeMap::new();
     let mut main_module_bytes = 0;
     let mut fingerprint = html.to_owned();
     for file in shell::files(dist)?.iter().filter(|file| file.as_path() != index) {
@@ -102,26 +118,25 @@ fn list_files(dist: &Path, index: &Path, html: &str) -> Result<FileListing> {
         } else {
             fingerprint += &short_hash(fs::read(file)?);
         }
-        urls.push(url);
+        sizes.insert(url, fs::metadata(file)?.len());
     }
-    Ok(FileListing { urls, main_module_bytes, build_id: short_hash(fingerprint) })
+    Ok(FileListing { sizes, main_module_bytes, build_id: short_hash(fingerprint) })
 }
 
-/// Adds `attributes` to the engine's link element, and inserts the Content-Security-Policy.
-fn complete_html(html: &str, attributes: &str) -> Result<String> {
-    let html = replace_once(html, ENGINE_LINK, &format!("{ENGINE_LINK} {attributes}"))?;
-    let policy = content_security_policy(&html);
+/// Inserts the Content-Security-Policy into a finished document.
+fn with_policy(html: &str) -> Result<String> {
+    let policy = content_security_policy(html);
     let meta = format!(r#"<meta http-equiv="Content-Security-Policy" content="{policy}" />"#);
-    replace_once(&html, "<!-- Content-Security-Policy -->", &meta)
+    replace_once(html, "<!-- Content-Security-Policy -->", &meta)
 }
 
 /// Writes the service worker, preceded by the constants that tell it what to cache.
 fn write_service_worker(dist: &Path, listing: &FileListing) -> Result<()> {
-    let FileListing { urls, build_id, .. } = listing;
-    let startup_urls = Vec::from_iter(urls.iter().filter(|url| is_needed_at_startup(url)));
+    let FileListing { sizes, build_id, .. } = listing;
+    let startup_urls = Vec::from_iter(sizes.keys().filter(|url| is_needed_at_startup(url)));
     let constants = format!(
         "const BUILD = \"{build_id}\";\nconst FILES = {};\nconst STARTUP_FILES = {};\n",
-        json!(urls),
+        json!(sizes),
         json!(startup_urls)
     );
     let service_worker = shell::read(&root().join("static/offline.js"))?;
@@ -129,7 +144,7 @@ fn write_service_worker(dist: &Path, listing: &FileListing) -> Result<()> {
 }
 
 /// Whether every page needs the file. Those are the icon and the files whose names begin with
-/// `shardlab`: the main module, its scripts and the web manifest.
+/// `shardlab`: the main module, its scripts, the style sheet and the web manifest.
 fn is_needed_at_startup(url: &str) -> bool {
     let is_part = url.contains("_parts/");
     (url.starts_with("./shardlab") && !is_part) || url == "./icon.svg"
@@ -144,40 +159,6 @@ fn write_hashed(
 ) -> Result<String> {
     let url = format!("./{stem}-{}.{extension}", short_hash(&content));
     shell::write(&dist.join(&url), content)?;
-    Ok(url)
-}
-
-/// The lines of the previews' JSON Lines files.
-fn preview_records() -> Result<Vec<String>> {
-    let mut records = Vec::new();
-    for file in shell::files(&root().join("static/previews"))? {
-        if file.extension().is_some_and(|extension| extension == "jsonl") {
-            records.extend(shell::read(&file)?.lines().map(str::to_owned));
-        }
-    }
-    Ok(records)
-}
-
-/// Writes one small file for each gallery scenario, with the title and the picture that a link to
-/// it shows while the engine arrives. Returns the URL of their directory.
-fn write_link_previews(dist: &Path, records: &[String]) -> Result<String> {
-    let scenarios = shell::files(&root().join("static/scenarios"))?;
-    let mut previews = BTreeMap::new();
-    for record in records {
-        let record: serde_json::Value = record.parse()?;
-        let name = record["name"].as_str().context("a preview has no name")?;
-        // The playground's presets have previews too, but no gallery link.
-        let file = scenarios.iter().find(|file| file.file_stem().is_some_and(|stem| stem == name));
-        let Some(file) = file else { continue };
-        let scenario = shell::read(file)?;
-        let title = scenario.lines().find_map(|line| line.strip_prefix("title ")).unwrap_or(name);
-        let preview = json!({ "title": title.trim(), "picture": record["picture"] });
-        previews.insert(name.to_owned(), preview.to_string());
-    }
-    let url = format!("./link-previews-{}/", short_hash(json!(previews).to_string()));
-    for (name, preview) in previews {
-        shell::write(&dist.join(format!("{url}{name}.json")), preview)?;
-    }
     Ok(url)
 }
 
@@ -211,18 +192,6 @@ fn inline_hashes(html: &str, tag: &str) -> String {
     hashes
 }
 
-/// Joins adjacent style elements, so that the policy needs one hash for all of them.
-fn merge_styles(html: &str) -> String {
-    let mut chunks = html.split("</style>");
-    let first = chunks.next().unwrap_or_default().to_owned();
-    chunks.fold(first, |merged, chunk| {
-        match chunk.trim_start().strip_prefix("<style").and_then(|rest| rest.split_once('>')) {
-            Some((_, css)) => merged + css,
-            None => merged + "</style>" + chunk,
-        }
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -254,11 +223,5 @@ mod tests {
         // Browsers ignore `unsafe-inline` next to a hash.
         let policy = content_security_policy("<script>connect('{{__TRUNK_ADDRESS__}}')</script>");
         assert!(policy.contains("unsafe-inline") && !policy.contains("sha256"), "{policy}");
-    }
-
-    #[test]
-    fn merges_only_adjacent_styles() {
-        let html = "<style>a{}</style>\n <style>b>c{}</style><p><style>d{}</style>";
-        assert_eq!(merge_styles(html), "<style>a{}b>c{}</style><p><style>d{}</style>");
     }
 }

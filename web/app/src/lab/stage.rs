@@ -187,7 +187,7 @@ pub fn SimulationProgress(player: Player) -> impl IntoView {
     view! {
         <Show when=move || is_waiting.get()>
             <div class="preparing" class:seeking=move || seek_target.get().is_some() role="status"
-                data-role="preparing">
+                data-role="preparing" data-pending>
                 <p>{label}</p>
                 <progress aria-label="Simulation progress" max="100" value=percent></progress>
                 <button type="button" class="button small" title="Cancel (Esc)"

@@ -1,144 +1,135 @@
-//! The start page: the hero banner, and the gallery of examples by topic.
+//! The gallery of examples by topic, which is on two pages.
 //!
-//! The gallery shows the topics of `scenarios::topics`, each with a few cards. As soon as the user
-//! searches, it shows one ranked list instead.
+//! Both show the topics of `scenarios::topics`, each with a few cards, or one list if the user has
+//! chosen a filter. The start page has the hero banner above them. The Examples page has an index
+//! below them, through which a search engine reaches every example.
 
 pub mod card;
-pub mod search_form;
+pub mod filter;
 
 use std::time::Duration;
 
-use leptos::ev;
 use leptos::prelude::*;
-use leptos_use_event_listener::use_event_listener;
-use shardlab_ui::url::{self, UrlState};
+use shardlab_ui::url;
 use wasm_bindgen::JsCast;
 
 use self::card::CardList;
-use self::search_form::SearchForm;
+use self::filter::{FilterForm, GalleryFilter};
 use super::hero::Hero;
-use super::preview::{self, LoadedPreviews};
-use super::scenarios::search::GalleryFilter;
-use super::scenarios::topics::{FEATURED_PER_TOPIC, TOPICS, Topic};
-use super::scenarios::{self, LearningPath, PageLink};
-use super::site_header::SiteHeader;
+use super::preview;
+use super::scenarios::topics::{Example, FEATURED_PER_TOPIC, TOPICS, Topic};
+use super::scenarios::{self, LearningPath, PageLink, ScenarioHeader};
+use super::site_header::{SaveForOffline, SiteHeader};
 use crate::panels::history::OpenHistoryImport;
 
-/// The fragment that opens the start page at its gallery.
-pub const EXAMPLES_ROUTE: &str = "examples";
-
-/// The number of search results shown until the list is expanded.
+/// The number of matching cards shown until the list is expanded.
 const INITIAL_RESULT_COUNT: usize = 12;
 
-/// The search and the expanded lists. The router owns them, so that they survive a visit to a lab.
+/// The state of one of the two pages. The router owns it, so that it survives a visit to a lab.
 #[derive(Clone, Copy)]
 pub struct GalleryState {
+    has_hero: bool,
+    /// The position at which the user last left the page, if they have.
+    pub scroll: StoredValue<Option<f64>>,
     filter: RwSignal<GalleryFilter>,
     results_expanded: RwSignal<bool>,
     topics_expanded: StoredValue<Vec<RwSignal<bool>>>,
 }
 
-impl Default for GalleryState {
-    fn default() -> Self {
+impl GalleryState {
+    #[must_use]
+    pub fn new(has_hero: bool) -> Self {
+        let topics_expanded = TOPICS.iter().map(|_| RwSignal::new(false)).collect();
         Self {
+            has_hero,
+            scroll: StoredValue::new(None),
             filter: RwSignal::default(),
             results_expanded: RwSignal::new(false),
-            topics_expanded: StoredValue::new(
-                TOPICS.iter().map(|_| RwSignal::new(false)).collect(),
-            ),
+            topics_expanded: StoredValue::new(topics_expanded),
         }
     }
 }
 
-#[must_use]
-pub fn is_examples_route() -> bool {
-    url::current().encoded_scenario == EXAMPLES_ROUTE
-}
-
 #[component]
-pub fn Gallery(
-    /// Renders the cards at once, so that the scroll position can be restored.
-    is_return_visit: bool,
-    state: GalleryState,
-) -> impl IntoView {
-    // On the first visit the hero is painted before the cards are built.
-    let ready = RwSignal::new(is_return_visit);
-    let show_cards = move || {
-        // The user may have left the page in the meantime, which disposes the signal.
-        ready.try_set(true);
-    };
-    request_animation_frame(move || set_timeout(show_cards, Duration::ZERO));
-    let jump_to_gallery = move || {
-        ready.set(true);
-        focus_section("gallery".to_owned());
-    };
-    let follow_route = move || {
-        if is_examples_route() {
-            // Clear the route, so that "back" restores the scroll position instead of jumping.
-            url::replace(&UrlState::default());
-            jump_to_gallery();
+pub fn Gallery(state: GalleryState) -> impl IntoView {
+    let introduction = if state.has_hero {
+        view! { <Hero /> }.into_any()
+    } else {
+        view! {
+            <div class="examples-heading">
+                <h1>"Examples"</h1>
+                <p class="muted">
+                    "Each example is a short run that answers one question about a distributed \
+                     database. You can change it, break it and share it."
+                </p>
+            </div>
         }
+        .into_any()
     };
-    follow_route();
-    let _ = use_event_listener(window(), ev::hashchange, move |_| follow_route());
     view! {
         <div class="gallery-page">
             <a class="skip" href="#gallery" on:click=move |event| {
                 event.prevent_default();
-                jump_to_gallery();
+                focus_section("gallery".to_owned());
             }>"Skip to the examples"</a>
             <SiteHeader />
             <main>
-                <Hero />
+                {introduction}
                 <preview::Patterns />
-                <p class="muted gallery-loading" role="status" hidden=move || ready.get()>
-                    "Loading the examples …"
-                </p>
-                <Show when=move || ready.get()><Catalog state=state /></Show>
+                <Catalog state />
+                {(!state.has_hero).then(index)}
             </main>
             <footer class="footer muted">
                 <p>"Everything runs in your browser. A link contains the whole scenario; nothing \
                  is sent to a server. "
-                    <a class="link" href="third-party-licenses.txt" target="_blank">
+                    <a class="link" href=url::of_file("third-party-licenses.txt") target="_blank">
                         "Third-party licenses"
                     </a>
                 </p>
-                <ImportHistoryLink />
+                <div class="button-row"><SaveForOffline /><ImportHistoryLink /></div>
             </footer>
         </div>
     }
 }
 
-/// The search form, followed by its results or by the topics.
+/// The filters, followed by their matches or by the topics.
 #[component]
 fn Catalog(state: GalleryState) -> impl IntoView {
-    let resource = LocalResource::new(preview::load);
-    let previews: LoadedPreviews = Signal::derive(move || resource.get()?.ok());
-    // `None` unless the user has typed a query or chosen a filter.
-    let results =
-        Memo::new(move |_| state.filter.with(|filter| filter.is_active().then(|| filter.search())));
+    let results = Memo::new(move |_| state.filter.get().matches());
     let matches = Signal::derive(move || results.get().unwrap_or_default());
     let topics = move || {
-        let section = |index| view! { <TopicSection index=index state=state previews=previews /> };
+        let section = |index| view! { <TopicSection index=index state=state /> };
         (0..TOPICS.len()).map(section).collect_view()
     };
     view! {
         <section class="gallery" id="gallery" tabindex="-1" aria-label="Examples">
-            <SearchForm filter=state.filter results=results />
+            <FilterForm filter=state.filter />
             <TopicLinks filter=state.filter />
-            <ErrorBoundary fallback=|_| view! {
-                <p class="muted previews-failed" role="status">
-                    "The previews could not be loaded. Every card still opens its scenario."
-                </p>
-            }>{move || resource.get().map(|loaded| loaded.map(drop))}</ErrorBoundary>
             <Show when=move || results.with(Option::is_some) fallback=topics>
-                <section class="topic" data-role="search-results"
+                <section class="topic" data-role="matches"
                     hidden=move || matches.with(Vec::is_empty)>
-                    <h2>"Best matches"</h2>
+                    <h2>"Matching examples"</h2>
                     <CardList examples=matches initial_count=INITIAL_RESULT_COUNT
-                        expanded=state.results_expanded previews=previews />
+                        expanded=state.results_expanded />
                 </section>
             </Show>
+        </section>
+    }
+}
+
+/// A link to every example, by topic.
+fn index() -> impl IntoView {
+    let link = |header: &'static ScenarioHeader| {
+        view! { <li><a href=url::gallery_href(header.name)>{header.title}</a></li> }
+    };
+    let list = |topic: &'static Topic| {
+        let links = topic.examples.iter().flat_map(Example::scenarios).map(link).collect_view();
+        view! { <details><summary>{topic.title}</summary><ul>{links}</ul></details> }
+    };
+    view! {
+        <section class="example-index">
+            <h2>"Index of all examples"</h2>
+            {TOPICS.iter().map(list).collect_view()}
         </section>
     }
 }
@@ -158,7 +149,7 @@ fn TopicLinks(filter: RwSignal<GalleryFilter>) -> impl IntoView {
 
 /// A topic's cards. The first topic is the introduction, which also offers the learning paths.
 #[component]
-fn TopicSection(index: usize, state: GalleryState, previews: LoadedPreviews) -> impl IntoView {
+fn TopicSection(index: usize, state: GalleryState) -> impl IntoView {
     let topic = &TOPICS[index];
     let examples = Signal::stored(topic.examples.clone());
     let expanded = state.topics_expanded.read_value()[index];
@@ -168,8 +159,7 @@ fn TopicSection(index: usize, state: GalleryState, previews: LoadedPreviews) -> 
                 <h2 id=format!("topic-{index}") tabindex="-1">{topic.title}</h2>
                 <p class="muted">{topic.description}</p>
             </div>
-            <CardList examples=examples initial_count=FEATURED_PER_TOPIC expanded=expanded
-                previews=previews />
+            <CardList examples=examples initial_count=FEATURED_PER_TOPIC expanded=expanded />
             {(index == 0).then(|| view! {
                 <ul class="paths" data-role="paths">
                     {scenarios::LEARNING_PATHS.iter().map(learning_path_card).collect_view()}
@@ -184,10 +174,10 @@ fn TopicSection(index: usize, state: GalleryState, previews: LoadedPreviews) -> 
 fn learning_path_card(path: &'static LearningPath) -> impl IntoView {
     let step = |name: &&'static str| {
         let title = scenarios::header(name).map_or(*name, |header| header.title);
-        view! { <li><a href=url::gallery_fragment(name)>{title}</a></li> }
+        view! { <li><a href=url::gallery_href(name)>{title}</a></li> }
     };
     let own_data_link = path.own_data_link.map(|PageLink { label, route }| {
-        let href = format!("#{route}");
+        let href = url::href(route);
         view! { <p><a class="button small" data-role="path-own" href=href>{label}</a></p> }
     });
     view! {
@@ -209,7 +199,7 @@ fn ImportHistoryLink() -> impl IntoView {
     let OpenHistoryImport(open) = expect_context();
     // The checker is a panel of the lab page, which needs a scenario to open. The link uses the
     // gallery scenario named `one-order`.
-    let address = format!("{}&view=history", url::gallery_fragment("one-order"));
+    let address = url::href(&format!("{}&view=history", url::gallery_fragment("one-order")));
     view! {
         <a class="button small" data-role="own-history" href=address
             on:click=move |_| open.set(true)>

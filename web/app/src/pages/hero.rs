@@ -1,13 +1,8 @@
 //! The top of the start page: the distributed SQL playground's database, running under load.
 //!
-//! The simulation is the last part of the page to arrive, so the section appears in three steps
-//! that look alike. `static/index.html` shows the text, the buttons and a *still*, which is a
-//! recorded frame of the run. When the application mounts, [`Hero`] replaces the text and buttons
-//! and adopts the still. When the SQL lab has loaded, the run takes over at the still's moment.
-//!
-//! A button only requests its action, and the run performs it as soon as it can. A click in the
-//! first two steps is therefore not lost. Each action adds statements to the scenario, so that the
-//! link to the playground continues the same run.
+//! A button only requests its action, and the run performs it as soon as it can. A click while the
+//! SQL lab is loading is therefore not lost. Each action adds statements to the scenario, so that
+//! the link to the playground continues the same run.
 
 mod action;
 pub mod run;
@@ -17,6 +12,7 @@ use leptos::html;
 use leptos::prelude::*;
 use shardlab_builder::presets;
 use shardlab_ui::lab::use_labs;
+use shardlab_ui::url;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::use_visibility;
 
@@ -32,14 +28,10 @@ const QUESTIONS: [(&str, &str); 4] = [
     ("Is a lease read safe when clocks drift?", "#gallery=reads-lease-drift&view=results"),
 ];
 
-/// The context from which the hero gets its still.
-#[derive(Clone)]
-pub struct HeroStill(pub ViewFn);
-
 #[component]
 pub fn Hero() -> impl IntoView {
-    let questions =
-        QUESTIONS.map(|(question, route)| view! { <li><a href=route>{question}</a></li> });
+    let questions = QUESTIONS
+        .map(|(question, route)| view! { <li><a href=url::href(route)>{question}</a></li> });
     view! {
         <section class="hero" aria-label="A running example">
             <div class="hero-text">
@@ -49,8 +41,8 @@ pub fn Hero() -> impl IntoView {
                      with three replicas of every row. Every number is measured live."
                 </p>
                 <div class="button-row hero-actions">
-                    <a class="button main" href="#new" data-role="hero-build">"Build a cluster"</a>
-                    <a class="button" href="#examples">"Browse examples"</a>
+                    <a class="button main" href=url::href(url::NEW_ROUTE) data-role="hero-build">"Build a cluster"</a>
+                    <a class="button" href=url::href(url::EXAMPLES_ROUTE)>"Browse examples"</a>
                 </div>
             </div>
             <Demo />
@@ -64,7 +56,6 @@ pub fn Hero() -> impl IntoView {
 
 #[component]
 fn Demo() -> impl IntoView {
-    let HeroStill(still) = expect_context();
     let labs = use_labs();
     let demo = NodeRef::<html::Div>::new();
     let controls = Controls::new(use_visibility(demo));
@@ -86,7 +77,7 @@ fn Demo() -> impl IntoView {
                     on_press=move |()| is_paused.set(!is_paused.get_untracked()) />
             </div>
             <Show when=move || !has_started.get()>
-                <div class="hero-stage">{still.run()}</div>
+                <div class="hero-stage" data-pending></div>
             </Show>
             {run}
             <a class="hero-open" href=move || link.get() data-role="hero-open">

@@ -1,36 +1,32 @@
 //! Previews: stills of real runs, recorded in `static/previews` by `cargo xtask previews`.
 //!
 //! Simulating every scenario on each visit would be far too slow. Instead, `capture` renders each
-//! one ahead of time, and the gallery fetches the resulting markup in one file. That markup is part
-//! of the build, so it is safe to insert as HTML.
+//! one ahead of time, and a card fetches the resulting markup when it scrolls into view. That
+//! markup is part of the build, so it is safe to insert as HTML.
 
 pub mod capture;
-
-use std::collections::BTreeMap;
-use std::io;
-use std::sync::OnceLock;
 
 use leptos::html;
 use leptos::prelude::*;
 use serde::{Deserialize, Serialize};
+use shardlab_ui::files;
 use shardlab_ui::widgets::measure::use_visibility;
-use wasm_bindgen::{JsCast, JsValue};
-use wasm_bindgen_futures::JsFuture;
-use web_sys::{Element, HtmlElement, Response, SvgElement};
+use wasm_bindgen::JsCast;
+use wasm_bindgen_futures::spawn_local;
+use web_sys::{Element, HtmlElement, SvgElement};
 
 use crate::lab::stage::PatternDefs;
 
 /// The recorded part of a scenario's card in the gallery or the playground chooser.
 #[derive(Debug, Deserialize)]
-pub struct Preview {
-    name: String,
+struct Preview {
     /// Markup of the cluster thumbnail, with `data-style` in place of `style` attributes.
     picture: String,
-    pub(super) verdict: Option<CardVerdict>,
+    verdict: Option<CardVerdict>,
 }
 
 /// The result of a run's most informative `expect` statement, formatted for its card.
-#[derive(Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct CardVerdict {
     /// CSS class of the outcome.
     class: String,
@@ -41,34 +37,10 @@ pub struct CardVerdict {
     summary: String,
 }
 
-/// The preview of each gallery scenario and each preset, by name.
-pub(super) type Previews = BTreeMap<String, Preview>;
-
-/// `None` while the previews are loading, or if they failed to load.
-pub(super) type LoadedPreviews = Signal<Option<&'static Previews>>;
-
-/// Loads all previews, keyed by scenario name.
-pub(super) async fn load() -> Result<&'static Previews, Error> {
-    // Cached so that cards have their final height when "back" restores the scroll position.
-    static CACHE: OnceLock<Previews> = OnceLock::new();
-    if let Some(previews) = CACHE.get() {
-        return Ok(previews);
-    }
-    let previews = fetch().await.map_err(|error| io::Error::other(format!("{error:?}")))?;
-    let by_name = previews.into_iter().map(|preview| (preview.name.clone(), preview));
-    Ok(CACHE.get_or_init(|| by_name.collect()))
-}
-
-async fn fetch() -> Result<Vec<Preview>, JsValue> {
-    // Trunk's post-build hook writes the URL, which contains a content hash, to an attribute of the
-    // page's `<link rel="engine">` element.
-    let link = document().query_selector("link[rel=engine]")?;
-    let url = link.and_then(|link| link.get_attribute("data-previews")).ok_or("no previews URL")?;
-    let response: Response = JsFuture::from(window().fetch_with_str(&url)).await?.dyn_into()?;
-    if !response.ok() {
-        return Err(response.status_text().into());
-    }
-    Ok(serde_wasm_bindgen::from_value(JsFuture::from(response.json()?).await?)?)
+/// `None` if the file cannot be fetched.
+async fn fetch(path: &str) -> Option<Preview> {
+    let json = js_sys::JSON::parse(files::fetch(path).await.ok()?).ok()?;
+    serde_wasm_bindgen::from_value(json).ok()
 }
 
 /// The fill patterns that the pictures of a page share.
@@ -77,21 +49,41 @@ pub(super) fn Patterns() -> impl IntoView {
     view! { <svg class="visually-hidden" aria-hidden="true"><PatternDefs /></svg> }
 }
 
-/// A card's picture. The markup is inserted when the card first scrolls into view.
+/// The picture of the scenario or preset `name`. A card works without it, so a failed download only
+/// leaves the picture out.
 #[component]
-pub(super) fn Picture(preview: Signal<Option<&'static Preview>>) -> impl IntoView {
+pub(super) fn Picture(
+    #[prop(into)] name: String,
+    /// Receives the verdict that was recorded with the picture.
+    #[prop(optional)]
+    verdict: RwSignal<Option<CardVerdict>>,
+) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
+    let path = format!("previews/{name}.json");
+    // A card that has been seen must have its final height when Back restores the scroll position.
+    let is_fetched = files::get(&path).is_some();
     let visible = use_visibility(node);
-    let was_visible = Memo::new(move |was_visible| was_visible == Some(&true) || visible.get());
+    let is_wanted =
+        Memo::new(move |was_wanted| was_wanted == Some(&true) || is_fetched || visible.get());
+    // `None` until the download has ended.
+    let has_succeeded = RwSignal::new(None);
     Effect::new(move || {
-        if was_visible.get()
-            && let Some((element, preview)) = node.get().zip(preview.get())
-        {
+        let Some(element) = node.get().filter(|_| is_wanted.get()) else { return };
+        let path = path.clone();
+        spawn_local(async move {
+            let preview = fetch(&path).await;
+            has_succeeded.try_set(Some(preview.is_some()));
+            let Some(preview) = preview else { return };
             element.set_inner_html(&preview.picture);
             apply_styles(&element);
-        }
+            verdict.try_set(preview.verdict);
+        });
     });
-    view! { <div class="card-stage" aria-hidden="true" inert=true node_ref=node></div> }
+    view! {
+        <div class="card-stage" aria-hidden="true" inert=true node_ref=node
+            data-pending=move || is_wanted.get() && has_succeeded.get().is_none()
+            data-failed=move || has_succeeded.get() == Some(false)></div>
+    }
 }
 
 /// The Content-Security-Policy blocks `style` attributes in markup, but not the CSS object model.
@@ -108,13 +100,13 @@ fn apply_styles(root: &Element) {
 }
 
 #[component]
-pub(super) fn VerdictLine(verdict: &'static CardVerdict) -> impl IntoView {
+pub(super) fn VerdictLine(verdict: CardVerdict) -> impl IntoView {
     let CardVerdict { class, sign, sentence, summary } = verdict;
     view! {
         <strong>
             <span class=format!("card-symbol {class}") aria-hidden="true">{format!("{sign} ")}</span>
-            {sentence.as_str()}
+            {sentence}
         </strong>
-        <span class="muted card-summary">{summary.as_str()}</span>
+        <span class="muted card-summary">{summary}</span>
     }
 }

@@ -1,13 +1,12 @@
-//! The catalog of bundled scenarios: topics, search and learning paths.
+//! The catalog of bundled scenarios: topics and learning paths.
 //!
 //! The gallery lists them. Scenarios are named after their files in
 //! `static/scenarios`. Those named `paper-*` compute key placement without simulating nodes.
 
-mod query;
-pub mod search;
 pub mod topics;
 
-use shardlab_ui::url;
+use shardlab_ui::download::Download;
+use shardlab_ui::{files, url};
 
 /// Scenario metadata, extracted from the source by the build script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,9 +18,7 @@ pub struct ScenarioHeader {
     pub summary: &'static str,
     tags: &'static str,
     /// Estimated time to watch and read.
-    estimated_seconds: u32,
-    /// The scenario's source.
-    text: &'static str,
+    pub(super) estimated_seconds: u32,
 }
 
 // Defines `HEADERS`, with one entry per bundled scenario.
@@ -109,12 +106,6 @@ pub fn next_on_path(title: &str) -> Option<&'static ScenarioHeader> {
     next_name.and_then(|name| header(name))
 }
 
-/// The source of a scenario; empty if the name is unknown.
-#[must_use]
-pub fn source_of(name: &str) -> String {
-    header(name).map_or("", |header| header.text).to_owned()
-}
-
 /// Looks up a scenario's metadata by name.
 #[must_use]
 pub fn header(name: &str) -> Option<&'static ScenarioHeader> {
@@ -132,6 +123,14 @@ pub enum Level {
 impl ScenarioHeader {
     fn tags(&self) -> impl Iterator<Item = &'static str> {
         self.tags.split([',', ' ']).filter(|tag| !tag.is_empty())
+    }
+
+    /// The scenario's source.
+    ///
+    /// # Errors
+    /// Returns the download that must complete first.
+    pub fn text(&self) -> Result<&'static str, Download> {
+        files::require("the example", &format!("scenarios/{}.lab", self.name))
     }
 
     /// Derived from the tags.
@@ -157,28 +156,14 @@ impl ScenarioHeader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use include_dir::{Dir, include_dir};
     use wasm_bindgen_test::wasm_bindgen_test;
 
     #[wasm_bindgen_test]
     fn header_is_parsed_from_source() {
         let header = header("four-to-five").expect("the scenario should exist");
-        let text = source_of(header.name);
         assert_eq!(header.title, "Four shards become five");
-        assert!(text.contains(header.title) && text.contains(header.summary));
+        assert!(header.summary.contains('?'));
         assert_eq!(header.tags().next(), Some("growth"));
-        assert!(source_of("none").is_empty());
-    }
-
-    #[wasm_bindgen_test]
-    fn embedded_sources_match_files() {
-        static GALLERY: Dir<'_> = include_dir!("$CARGO_MANIFEST_DIR/../../static/scenarios");
-        for ScenarioHeader { name, .. } in HEADERS {
-            let mut files = GALLERY.dirs().flat_map(Dir::files);
-            let file = files.find(|file| file.path().ends_with(format!("{name}.lab")));
-            let file = file.expect("the scenario file should exist");
-            assert_eq!(Some(&*source_of(name)), file.contents_utf8());
-        }
     }
 
     #[wasm_bindgen_test]

@@ -1,14 +1,9 @@
-//! The site's header and navigation. `static/index.html` repeats their markup.
+//! The site's header and navigation.
 
 use leptos::prelude::*;
 use shardlab_ui::url;
-use shardlab_ui::widgets::icon::Wordmark;
+use shardlab_ui::widgets::icon::{Icon, Wordmark};
 use shardlab_ui::widgets::theme::ThemeSwitch;
-
-use super::gallery::EXAMPLES_ROUTE;
-
-/// The first segment of the course's routes.
-pub const LEARN_ROUTE: &str = "learn";
 
 /// A link in the site's navigation.
 struct Section {
@@ -19,32 +14,51 @@ struct Section {
 }
 
 const SECTIONS: [Section; 5] = [
-    Section { label: "Learn", route: LEARN_ROUTE, role: "learn-link" },
+    Section { label: "Learn", route: url::LEARN_ROUTE, role: "learn-link" },
     Section { label: "Playground", route: url::NEW_ROUTE, role: "playground-link" },
     Section { label: "Advisor", route: url::ADVISOR_ROUTE, role: "advisor-link" },
     Section { label: "Planner", route: url::PLANNER_ROUTE, role: "planner-link" },
-    Section { label: "Examples", route: EXAMPLES_ROUTE, role: "examples-link" },
+    Section { label: "Examples", route: url::EXAMPLES_ROUTE, role: "examples-link" },
 ];
 
 #[component]
 pub fn SiteHeader() -> impl IntoView {
     view! {
         <header class="header wide">
-            <a class="wordmark" href="#" aria-label="Shardlab"><Wordmark /></a>
+            <a class="wordmark" href=url::href("") aria-label="Shardlab"><Wordmark /></a>
             <SiteNav />
             <div class="header-tools"><ThemeSwitch icon_only=true /></div>
         </header>
     }
 }
 
-/// Links to the site's sections. The one on which the component is mounted is marked as current.
+/// Links to the site's sections, and the search box. The section in which the component is mounted
+/// is marked as current. `static/shell/search.js` handles the search, also before the engine loads.
 #[component]
 pub fn SiteNav() -> impl IntoView {
     let current = url::current().encoded_scenario;
     let link = |Section { label, route, role }: Section| {
         let aria_current = (current.split('/').next() == Some(route)).then_some("page");
-        view! { <a href=format!("#{route}") data-role=role aria-current=aria_current>{label}</a> }
+        view! { <a href=url::href(route) data-role=role aria-current=aria_current>{label}</a> }
     };
     let links = SECTIONS.map(link);
-    view! { <nav class="site-nav" aria-label="Site">{links}</nav> }
+    view! {
+        <nav class="site-nav" aria-label="Site">
+            {links}
+            <button type="button" class="button search-button" data-role="search" title="Search (/)"
+                aria-haspopup="dialog" aria-keyshortcuts="/ Control+K">
+                <Icon name="search" /><span>"Search"</span><kbd aria-hidden="true">"/"</kbd>
+            </button>
+        </nav>
+    }
+}
+
+/// Saves the whole site in the browser. `static/shell/offline.js` handles the button.
+#[component]
+pub fn SaveForOffline() -> impl IntoView {
+    view! {
+        <button type="button" class="button small" data-role="save-offline">
+            "Save for offline use"
+        </button>
+    }
 }

@@ -32,6 +32,17 @@ pub fn after_downloads(
         .into_any()
 }
 
+/// Like [`after_downloads`], for a view of one value. `find` returns that value, or else the next
+/// download that it needs.
+pub fn with_downloaded<T: 'static>(
+    find: impl Fn() -> Result<T, Download> + Clone + Send + Sync + 'static,
+    frame: impl Fn(AnyView) -> AnyView + Send + Sync + 'static,
+    content: impl Fn(T) -> AnyView + Send + Sync + 'static,
+) -> AnyView {
+    let find_again = find.clone();
+    after_downloads(move || find().err(), frame, move || find_again().ok().map(&content).into_any())
+}
+
 /// Covers the stage while an edit has made the open scenario wait for a download.
 #[component]
 pub fn DownloadAfterEdit(player: Player) -> impl IntoView {
@@ -73,7 +84,7 @@ impl DownloadQueue {
             self.arrived.notify();
         });
         view! {
-            <For each=move || self.next.get() key=|download| download.name let(download)>
+            <For each=move || self.next.get() key=|download| (download.name, download.file) let(download)>
                 <DownloadStatus download on_loaded />
             </For>
         }
@@ -114,7 +125,7 @@ fn DownloadStatus(download: Download, on_loaded: Callback<()>) -> impl IntoView 
     };
     let sentence = move || failure.get().unwrap_or_else(|| format!("Loading {} …", download.name));
     view! {
-        <div class="download-status" class:failed=has_failed data-role="download">
+        <div class="download-status" class:failed=has_failed data-role="download" data-pending>
             <span class="shell-bar" aria-hidden="true">
                 <span style:transform=move || format!("scaleX({})", fraction.get())></span>
             </span>

@@ -49,8 +49,9 @@ pub const UI: LabUi = LabUi {
     program_panel: Some(panel::program_panel),
     download: Some(Download {
         name: "the JavaScript engine",
-        is_loaded: quickjs::is_loaded,
-        load: || Box::pin(quickjs::load()),
+        file: "",
+        is_loaded: |_| quickjs::is_loaded(),
+        load: |_| Box::pin(quickjs::load()),
     }),
     run_until_suggestions: &["log", "halted", "wrong reply", "leader", "crash"],
     run_until_event_kinds: &["log", "wrong reply", "leader"],

@@ -158,12 +158,13 @@ pub(crate) fn invitation() -> impl IntoView {
 /// Links to the exercises on the subject of a lesson, once they have loaded. The links are optional,
 /// so a failure to load them is not reported.
 pub(crate) fn lesson_links(lesson: &'static str) -> impl IntoView {
-    let catalog = LocalResource::new(bundle::catalog);
+    let download = LocalResource::new(|| shardlab_ui::files::fetch(bundle::EXERCISES));
     let link = |exercise: &'static Exercise| {
         view! { <li><a href=href(&exercise.id)>{numbered_title(exercise)}</a></li> }
     };
-    move || {
-        let exercises = catalog.get()?.ok()?.exercises.iter();
+    let list = move || {
+        download.get()?.ok()?;
+        let exercises = bundle::catalog().ok()?.as_ref().ok()?.exercises.iter();
         let links = Vec::from_iter(exercises.filter(|found| found.lesson == lesson).map(link));
         (!links.is_empty()).then(|| {
             view! {
@@ -173,5 +174,6 @@ pub(crate) fn lesson_links(lesson: &'static str) -> impl IntoView {
                 </div>
             }
         })
-    }
+    };
+    (list, view! { <span hidden data-pending=move || download.read().is_none()></span> })
 }

@@ -19,12 +19,13 @@ mod toolbar;
 mod workbench;
 
 use leptos::prelude::*;
+use shardlab_app::panels::download::with_downloaded;
 use shardlab_exercises::{Catalog, Exercise};
 
 pub use grade::protocol::GradeProgramJob;
 pub(crate) use index::{invitation, lesson_links};
 
-use crate::bundle::{self, CatalogError};
+use crate::bundle;
 use crate::model::library::Library;
 use crate::pages::{self, heading};
 use crate::prose::Prose;
@@ -37,16 +38,12 @@ const SECTION_TITLE: &str = "Build it";
 
 /// The page for a path within the section. The empty path is the list of exercises.
 pub(crate) fn page(library: &'static Library, path: String) -> AnyView {
-    let catalog = LocalResource::new(bundle::catalog);
-    let content = move || match catalog.get() {
-        None => view! { <p role="status">"Loading the exercises …"</p> }.into_any(),
-        Some(Ok(catalog)) => untrack(|| open(library, catalog, &path)),
-        Some(Err(CatalogError::Unavailable)) => pages::load_error("The exercises"),
-        Some(Err(CatalogError::Invalid(reason))) => {
+    with_downloaded(bundle::catalog, pages::waiting, move |catalog| match catalog {
+        Ok(catalog) => open(library, catalog, &path),
+        Err(reason) => {
             pages::error("The exercises have an error", format!("static/exercises/{reason}"))
         }
-    };
-    content.into_any()
+    })
 }
 
 fn open(library: &'static Library, catalog: &'static Catalog, path: &str) -> AnyView {

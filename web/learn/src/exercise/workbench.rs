@@ -126,7 +126,7 @@ pub(super) fn page(
     };
     bench.follow_code_links();
     grade::supervise_worker(bench);
-    Effect::new(move || {
+    shardlab_ui::shell::when_uncovered(move || {
         store::update(|progress| progress.last_exercise = Some(exercise.id.clone()));
     });
     // The editor handles this shortcut itself while it has the focus.

@@ -3,6 +3,7 @@
 //! `index.md`.
 
 use leptos::prelude::*;
+use shardlab_app::pages::site_header::SaveForOffline;
 use shardlab_course::{Document, Section};
 
 use super::{frame, heading};
@@ -45,6 +46,7 @@ pub(super) fn page(library: &'static Library, index: &'static Document) -> AnyVi
             {exercise::invitation()}
             {index.sections.iter().map(|section| track(library, section)).collect_view()}
             {store::export_and_import()}
+            <p><SaveForOffline /></p>
         </div>
     }
     .into_any()

@@ -9,9 +9,9 @@ mod indexes;
 mod tour;
 
 use leptos::prelude::*;
-use shardlab_ui::url;
-use shardlab_ui::widgets::button::Button;
+use shardlab_app::panels::download::with_downloaded;
 use shardlab_ui::widgets::focus::focus;
+use shardlab_ui::{shell, url};
 
 pub(crate) use home::prerequisites;
 
@@ -30,9 +30,7 @@ pub(crate) fn open(library: &'static Library, path: &str) -> AnyView {
     if let (exercise::ROUTE, subpath) = path.split_once('/').unwrap_or((path, "")) {
         return exercise::page(library, subpath.to_owned());
     }
-    // A number after the heading names one of the step's beats.
-    let numbered = path.rsplit_once('/').and_then(|(step, beat)| Some((step, beat.parse().ok()?)));
-    let (path, beat_number) = numbered.unwrap_or((path, 1));
+    let (path, beat_number) = split_beat(path);
     // The path names either a document or a step of one, so both possible IDs are checked for a
     // parse error.
     let (parent, _) = path.rsplit_once('/').unwrap_or_default();
@@ -55,15 +53,31 @@ pub(crate) fn open(library: &'static Library, path: &str) -> AnyView {
     }
 }
 
+/// Separates a step's path from the number after it, which names one of its beats.
+pub(crate) fn split_beat(path: &str) -> (&str, usize) {
+    let numbered = path.rsplit_once('/').and_then(|(step, beat)| Some((step, beat.parse().ok()?)));
+    numbered.unwrap_or((path, 1))
+}
+
+/// The page that shows the `status` of a download.
+pub(crate) fn waiting(status: AnyView) -> AnyView {
+    view! { <div class="learn-page">{status}</div> }.into_any()
+}
+
+/// Names the browser's tab. Every page of the site must have a name of its own.
+pub(crate) fn name_tab(title: &str, place: &str) {
+    document().set_title(&format!("{title} · {place} · Shardlab"));
+}
+
 /// The page's heading, which names the tab and takes the focus.
 pub(crate) fn heading(title: &str) -> AnyView {
-    document().set_title(&format!("{title} · Shardlab"));
+    name_tab(title, "Learn");
     request_animation_frame(|| {
         // An embedded page must not take the focus from its host.
         if !url::current().embed || document().has_focus().unwrap_or(false) {
             focus("learn-heading");
         }
-        window().scroll_to_with_x_and_y(0.0, 0.0);
+        shell::scroll_to(0.0);
     });
     view! { <h1 id="learn-heading" tabindex="-1">{title.to_owned()}</h1> }.into_any()
 }
@@ -88,31 +102,14 @@ pub(crate) fn error(title: &str, message: String) -> AnyView {
     frame(title, content.into_any())
 }
 
-/// `subject` begins the sentence "… could not be loaded".
-pub(crate) fn load_error(subject: &str) -> AnyView {
-    let content = view! {
-        <p data-role="learn-error">"Check your connection, then try again."</p>
-        <p><Button label="Reload" on_press=|()| { let _ = window().location().reload(); } /></p>
-    };
-    frame(&format!("{subject} could not be loaded"), content.into_any())
-}
-
 /// The page that shows a source file cited by the course, with its comments muted.
 fn source(path: String) -> AnyView {
     let title = path.clone();
-    let file = LocalResource::new(move || bundle::source_file(path.clone()));
     let line = |text: &str| {
         let is_comment = text.trim_start().starts_with("//");
         view! { <span class:muted=is_comment>{format!("{text}\n")}</span> }
     };
-    let content = move || {
-        let Some(fetched) = file.get() else {
-            return view! { <p role="status">"Loading the file …"</p> }.into_any();
-        };
-        let Some(text) = fetched else {
-            return view! { <p data-role="learn-error">"This file could not be loaded."</p> }
-                .into_any();
-        };
+    let content = move |text: &str| {
         view! {
             <pre class="learn-source" tabindex="0" role="group" aria-label="Source code">
                 {text.lines().map(line).collect_view()}
@@ -120,5 +117,5 @@ fn source(path: String) -> AnyView {
         }
         .into_any()
     };
-    frame(&title, content.into_any())
+    frame(&title, with_downloaded(move || bundle::source_file(&path), |status| status, content))
 }

@@ -25,9 +25,10 @@ use shardlab_app::panels::download::after_downloads;
 use shardlab_course::{Block, Section};
 use shardlab_ui::closeup::NameColors;
 use shardlab_ui::lab::use_labs;
+use shardlab_ui::{shell, url};
 
-use crate::model::library::Step;
-use crate::pages::heading;
+use crate::model::library::{Step, summary};
+use crate::pages::{heading, name_tab, waiting};
 use crate::prose::{Prose, inline};
 use crate::store;
 use run::Run;
@@ -42,7 +43,7 @@ pub(crate) fn page(step: Step, beat_number: usize) -> AnyView {
     let labs = use_labs();
     after_downloads(
         move || scenarios.iter().find_map(|scenario| labs.missing_download(scenario)),
-        |status| view! { <div class="learn-page">{status}</div> }.into_any(),
+        waiting,
         move || loaded_page(step, beat_number),
     )
 }
@@ -50,7 +51,9 @@ pub(crate) fn page(step: Step, beat_number: usize) -> AnyView {
 fn loaded_page(step: Step, beat_number: usize) -> AnyView {
     provide_context(NameColors::default());
     if step.is_sequential() {
-        Effect::new(move || store::update(|progress| progress.last_step = Some(step.path())));
+        shell::when_uncovered(move || {
+            store::update(|progress| progress.last_step = Some(step.path()));
+        });
     }
     let section = step.section();
     if let Some(task) = section.task() {
@@ -63,10 +66,18 @@ fn loaded_page(step: Step, beat_number: usize) -> AnyView {
 }
 
 fn header(step: Step, run: Option<Run>) -> AnyView {
+    let (intro, heading) = (&step.document.intro, heading(&step.section().title));
+    // A lesson's own path shows its first step, but stands for the whole lesson.
+    let is_whole_lesson = url::current().encoded_scenario.ends_with(&format!("/{}", step.id));
+    if is_whole_lesson {
+        name_tab(&intro.title, "Learn");
+    } else {
+        name_tab(&step.section().title, &intro.title);
+    }
     view! {
-        <div class="learn-header">
+        <div class="learn-header" data-description=is_whole_lesson.then(|| summary(intro))>
             {navigation::breadcrumb(step)}
-            {heading(&step.section().title)}
+            {heading}
             {navigation::progress(step)}
             {navigation::sharing(step, run)}
         </div>
@@ -86,7 +97,7 @@ fn article(step: Step, run: Option<Run>) -> AnyView {
     let is_recap = section.title == "Recap";
     let is_held = RwSignal::new(is_interview);
     Effect::new(move || {
-        if !is_held.get() {
+        if !is_held.get() && !shell::is_covered() {
             mark_as_read(step);
         }
     });

@@ -106,6 +106,9 @@ impl Run {
             }
             self.player.read(|session| figure::measure(session, &name))
         });
-        move || value.get().unwrap_or_else(|| "…".to_owned())
+        move || match value.get() {
+            Some(value) => value.into_any(),
+            None => view! { <span data-pending>"…"</span> }.into_any(),
+        }
     }
 }

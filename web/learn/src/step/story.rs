@@ -21,8 +21,8 @@ use shardlab_course::cue::Meter;
 use shardlab_course::narrator::{Narration, Narrator, Stop};
 use shardlab_course::{Beat, Choice, figure, sentences};
 use shardlab_ui::player::playback::wall_clock_ms;
-use shardlab_ui::url;
 use shardlab_ui::widgets::button::Button;
+use shardlab_ui::{shell, url};
 use wasm_bindgen::JsCast;
 use web_sys::{Element, KeyboardEvent};
 
@@ -73,7 +73,7 @@ pub(super) fn page(step: Step, run: Run, beat_number: usize) -> AnyView {
     let is_travelling = Memo::new(move |_| story.is_travelling());
     let shown = Memo::new(move |_| story.shown.get());
     Effect::new(move || {
-        if shown.get() == Some(story.beat_count() - 1) {
+        if shown.get() == Some(story.beat_count() - 1) && !shell::is_covered() {
             untrack(|| mark_as_read(step));
         }
     });
@@ -81,7 +81,7 @@ pub(super) fn page(step: Step, run: Run, beat_number: usize) -> AnyView {
     let is_opening = move || step.index == 0 && shown.get() == Some(0);
     view! {
         <div class="story" data-beat=move || shown.get().map(|index| index + 1)
-            data-playing=is_travelling>
+            data-playing=is_travelling data-pending=move || story.is_pending()>
             {header(step, Some(run))}
             <section class="story-picture" id="stage" tabindex="-1" aria-label="Simulation">
                 <h2 class="visually-hidden">"Simulation"</h2>
@@ -117,7 +117,8 @@ pub(super) fn last_beat(step: Step, run: Run) -> AnyView {
     let story = Story::open(step, run, step.section().beats().len());
     let shown = Memo::new(move |_| story.shown.get());
     view! {
-        <div class="story-picture" data-beat=move || shown.get().map(|index| index + 1)>
+        <div class="story-picture" data-beat=move || shown.get().map(|index| index + 1)
+            data-pending=move || story.is_pending()>
             {picture::stage(run)}
             {diagram::view(step.section(), story.beat_count() - 1)}
         </div>
@@ -162,6 +163,10 @@ impl Story {
 
     fn is_travelling(self) -> bool {
         self.shown.get() != Some(self.destination.get().beat)
+    }
+
+    fn is_pending(self) -> bool {
+        self.is_travelling() && self.error.read().is_none()
     }
 
     /// The beat whose text is shown: the destination, once the figures of its stop are known.
@@ -271,16 +276,34 @@ impl Story {
         } else if beat + 1 < self.beat_count() && !is_broken {
             self.go_to(beat + 1, /* is_played */ true);
         } else {
-            let next = self.step.sibling(self.step.index + 1);
-            navigate(&href(&next.map_or_default(Step::path)));
+            url::navigate(&self.next_step_href());
         }
+    }
+
+    fn next_step_href(self) -> String {
+        href(&self.step.sibling(self.step.index + 1).map_or_default(Step::path))
+    }
+
+    /// The link that Continue follows from `beat`. A recording of the story needs it, as well as
+    /// the one for Back.
+    fn next_href(self, beat: usize) -> String {
+        if beat + 1 < self.beat_count() { self.beat_href(beat + 1) } else { self.next_step_href() }
+    }
+
+    fn previous_href(self, beat: usize) -> Option<String> {
+        let within_step = beat.checked_sub(1).map(|previous| self.beat_href(previous));
+        within_step.or_else(|| navigation::previous_href(self.step))
+    }
+
+    fn beat_href(self, beat: usize) -> String {
+        href(&navigation::beat_path(self.step, beat + 1))
     }
 
     fn back(self) {
         if let Some(beat) = self.destination.get().beat.checked_sub(1) {
             self.go_to(beat, /* is_played */ false);
         } else if let Some(link) = navigation::previous_href(self.step) {
-            navigate(&link);
+            url::navigate(&link);
         }
     }
 
@@ -341,7 +364,9 @@ impl Story {
             time_of(beat.get().saturating_sub(1)) == time_of(beat.get())
         });
         view! {
-            <nav class="story-controls" aria-label="Beats">
+            <nav class="story-controls" aria-label="Beats"
+                data-previous=move || self.previous_href(beat.get())
+                data-next=move || self.next_href(beat.get())>
                 <Button label="Back" data_role="back" shortcut="ArrowLeft" disabled=is_at_start
                     on_press=move |()| untrack(|| self.back()) />
                 <span class="muted">
@@ -367,9 +392,4 @@ fn target_uses_arrows(event: &KeyboardEvent) -> bool {
     target.is_some_and(|target| {
         target.matches("input, textarea, select, .prose-table").unwrap_or(false)
     })
-}
-
-fn navigate(fragment: &str) {
-    // Setting a fragment fails only in a frame whose origin differs from that of this script.
-    let _ = window().location().set_hash(fragment);
 }

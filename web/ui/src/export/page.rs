@@ -6,10 +6,12 @@
 
 use leptos::prelude::{document, window};
 use wasm_bindgen::JsCast;
+use wasm_bindgen_futures::spawn_local;
 use web_sys::{Element, HtmlCanvasElement, HtmlElement, HtmlInputElement, XmlSerializer};
 
 use super::query_all;
 use super::{SVG_NAMESPACE, SvgImage};
+use crate::files;
 
 // These sizes, in pixels, must fit the rule `.exported-link` in the style sheet.
 const LINK_CHAR_WIDTH: f64 = 6.2;
@@ -18,12 +20,17 @@ const LINK_PADDING: f64 = 12.0;
 
 /// Saves the lab page as a PNG file that is named after its title.
 pub fn download() {
-    super::download_png(capture().as_ref(), &document().title());
+    spawn_local(async { super::download_png(capture().await.as_ref(), &document().title()) });
 }
 
 /// An image of the lab page, without its notices, whose footer holds the page's address.
-pub(super) fn capture() -> Option<SvgImage> {
+pub(super) async fn capture() -> Option<SvgImage> {
     let root = document().document_element()?;
+    // An image cannot link to a file. The browser's own copy of the rules will not do either,
+    // because it prints some shorthands that contain variables as empty.
+    let url = root.query_selector("link[rel=stylesheet]").ok()??.get_attribute("data-url")?;
+    let style = document().create_element("style").ok()?;
+    style.set_text_content(Some(&files::fetch_url(&url).await.ok()?));
     let page = root.query_selector(".lab").ok()??;
     let bounds = page.get_bounding_client_rect();
     let copy: Element = page.clone_node_with_deep(true).ok()?.unchecked_into();
@@ -41,7 +48,7 @@ pub(super) fn capture() -> Option<SvgImage> {
     let height = (bounds.height() + lines * LINK_LINE_HEIGHT + 2.0 * LINK_PADDING).round();
 
     let serializer = XmlSerializer::new().ok()?;
-    let parts = query_all(&root, "style").into_iter().chain([copy, footer]);
+    let parts = [style, copy, footer].into_iter();
     let content: String =
         parts.filter_map(|part| serializer.serialize_to_string(&part).ok()).collect();
     let text = format!(

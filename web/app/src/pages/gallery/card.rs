@@ -5,7 +5,7 @@
 use leptos::prelude::*;
 use shardlab_ui::url;
 
-use crate::pages::preview::{LoadedPreviews, Picture, Preview, VerdictLine};
+use crate::pages::preview::{Picture, VerdictLine};
 use crate::pages::scenarios::ScenarioHeader;
 use crate::pages::scenarios::topics::Example;
 
@@ -15,7 +15,6 @@ pub(super) fn CardList(
     examples: Signal<Vec<Example>>,
     initial_count: usize,
     expanded: RwSignal<bool>,
-    previews: LoadedPreviews,
 ) -> impl IntoView {
     let shown = move || {
         let limit = if expanded.get() { usize::MAX } else { initial_count };
@@ -34,7 +33,7 @@ pub(super) fn CardList(
         </Show>
         <ul class="cards">
             <For each=shown key=|example| example.main.name let(example)>
-                <Card example=example previews=previews />
+                <Card example=example />
             </For>
         </ul>
     }
@@ -42,22 +41,20 @@ pub(super) fn CardList(
 
 /// A scenario's picture, question, answer and measured result, followed by its variants.
 #[component]
-fn Card(example: Example, previews: LoadedPreviews) -> impl IntoView {
+fn Card(example: Example) -> impl IntoView {
     let Example { main: header, variants } = example;
-    let preview: Signal<Option<&'static Preview>> =
-        Signal::derive(move || previews.get()?.get(header.name));
-    let verdict = move || preview.get()?.verdict.as_ref();
+    let verdict = RwSignal::new(None);
     let question_len = header.summary.find("? ").map_or(0, |index| index + 1);
     let (question, answer) = header.summary.split_at(question_len);
     view! {
         <li class="card" data-scenario=header.name>
-            <a class="card-link" href=url::gallery_fragment(header.name)>
-                <Picture preview=preview />
+            <a class="card-link" href=url::gallery_href(header.name)>
+                <Picture name=header.name verdict />
                 <div class="card-text">
                     <h3>{header.title}{bug_label(header)}</h3>
                     <p><b class="card-question">{question}</b>{answer}</p>
                     <p class="card-measured">
-                        {move || verdict().map(|verdict| view! { <VerdictLine verdict=verdict /> })}
+                        {move || verdict.get().map(|verdict| view! { <VerdictLine verdict=verdict /> })}
                     </p>
                 </div>
             </a>
@@ -71,7 +68,7 @@ fn Variants(variants: Vec<&'static ScenarioHeader>) -> impl IntoView {
     let bugs = variants.iter().filter(|header| header.has_planted_bug()).count();
     let label = variants_label(variants.len() - bugs, bugs);
     let link = |header: &'static ScenarioHeader| {
-        view! { <li><a href=url::gallery_fragment(header.name)>{header.title}</a>{bug_label(header)}</li> }
+        view! { <li><a href=url::gallery_href(header.name)>{header.title}</a>{bug_label(header)}</li> }
     };
     view! {
         <details class="card-variants" data-role="variants">

@@ -1,6 +1,5 @@
 //! The two things that a visitor can do to the start page's database.
 
-use leptos::prelude::document;
 use shardlab_ui::player::session::{
     Duration, NodeSnapshot, PlannedStatement, PowerState, Role, Session, Snapshot,
 };
@@ -30,12 +29,6 @@ impl Action {
             Self::KillLeader => "hero-crash",
             Self::AddMachine => "hero-add",
         }
-    }
-
-    /// `static/load.mjs` marks the buttons that are pressed before the application mounts.
-    pub(super) fn was_pressed_in_static_page(self) -> bool {
-        let selector = format!("#shell [data-role={}][aria-busy=true]", self.data_role());
-        document().query_selector(&selector).is_ok_and(|button| button.is_some())
     }
 
     /// Returns `None` if the action has to wait, because there is no leader to kill.

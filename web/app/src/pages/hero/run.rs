@@ -5,6 +5,7 @@ use shardlab_builder::presets;
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::{Session, Time};
+use shardlab_ui::shell;
 use shardlab_ui::url::UrlState;
 
 use super::action::{Action, machines};
@@ -12,8 +13,8 @@ use super::view::{LatestReport, RunView};
 use crate::lab::timeline::coarse_time;
 use crate::pages::playground::builder_link;
 
-/// The moment of the still, by which the leaders are elected and the traffic is steady.
-pub(crate) const START: Time = Time(5_000_000);
+/// The first moment that is shown, by which the leaders are elected and the traffic is steady.
+const START: Time = Time(5_000_000);
 /// An unattended run pauses after this long. That saves the battery, and keeps the run short enough
 /// for the playground to replay it promptly.
 const MAX_IDLE_MICROS: u64 = 90_000_000;
@@ -25,21 +26,20 @@ const MAX_MACHINES: usize = 8;
 pub struct Controls {
     /// The actions that have yet to be performed, oldest first and without repeats.
     pub(super) requested: RwSignal<Vec<Action>>,
-    /// Whether the run has reached [`START`] and replaced the still.
+    /// Whether the run has reached [`START`].
     pub(super) has_started: RwSignal<bool>,
     pub(super) is_paused: RwSignal<bool>,
     /// Whether the cluster has [`MAX_MACHINES`].
     pub(super) is_full: RwSignal<bool>,
-    /// The URL fragment that continues the run in the playground.
+    /// The link that continues the run in the playground.
     pub(super) link: RwSignal<String>,
     is_on_screen: Memo<bool>,
 }
 
 impl Controls {
     pub(super) fn new(is_on_screen: Memo<bool>) -> Self {
-        let early = Action::ALL.into_iter().filter(|action| action.was_pressed_in_static_page());
         Self {
-            requested: RwSignal::new(early.collect()),
+            requested: RwSignal::default(),
             has_started: RwSignal::new(false),
             is_paused: RwSignal::new(false),
             is_full: RwSignal::new(false),
@@ -56,7 +56,10 @@ impl Controls {
     }
 
     fn should_play(self) -> bool {
-        self.has_started.get() && self.is_on_screen.get() && !self.is_paused.get()
+        self.has_started.get()
+            && self.is_on_screen.get()
+            && !self.is_paused.get()
+            && !shell::is_covered()
     }
 }
 
@@ -120,6 +123,6 @@ fn update_link(player: Player, controls: Controls) {
             builder: true,
             ..UrlState::default()
         };
-        controls.link.set(url_state.to_fragment());
+        controls.link.set(url_state.href());
     });
 }

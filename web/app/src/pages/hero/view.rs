@@ -37,9 +37,9 @@ impl RecentTraffic {
     }
 }
 
-/// The cluster above its figures. The still is a recording of this view.
+/// The cluster above its figures.
 #[component]
-pub(crate) fn RunView(player: Player) -> impl IntoView {
+pub(super) fn RunView(player: Player) -> impl IntoView {
     let draw = player.read(|session| player.labs.used_by(session).find_map(|lab| lab.picture));
     let traffic = Memo::new(move |_| RecentTraffic::at_playhead(player));
     view! {

@@ -39,7 +39,7 @@ pub(super) fn Header(page: PageState) -> impl IntoView {
         <a class="skip" href="#play" on:click=skip_to("play")>"Skip to play"</a>
         <a class="skip" href="#stage" on:click=skip_to("stage")>"Skip to the stage"</a>
         <header class="header">
-            <a class="wordmark" href="#" title="Back to the gallery"
+            <a class="wordmark" href=url::href("") title="Back to the gallery"
                 aria-label="Shardlab, to the gallery"><Wordmark /></a>
             <div class="header-title">
                 <h1>{heading}</h1>
@@ -67,7 +67,7 @@ fn PlaygroundMenu() -> impl IntoView {
     view! {
         <Menu label="Switch playground" icon="down">
             {presets::SYSTEMS.iter().map(link).collect_view()}
-            <a class="button" href=format!("#{}", url::NEW_ROUTE)>"All playgrounds…"</a>
+            <a class="button" href=url::href(url::NEW_ROUTE)>"All playgrounds…"</a>
         </Menu>
     }
 }
@@ -183,15 +183,18 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
         export::download_text("scenario.lab", "text/plain", &player.text.get_untracked());
     };
     let download_trace = move |()| player.read(|session| export::download_trace(session, notice));
-    let drawing = move || {
-        let image = export::capture_visible_drawing();
-        if image.is_none() {
-            notice.set(Some(Notice::new(NoticeLevel::Info, "This view has no image to export.")));
-        }
-        image
+    let download_drawing = move |save: fn(Option<&export::SvgImage>, &str)| {
+        wasm_bindgen_futures::spawn_local(async move {
+            let image = export::capture_visible_drawing().await;
+            if image.is_none() {
+                let text = "This view has no image to export.";
+                notice.try_set(Some(Notice::new(NoticeLevel::Info, text)));
+            }
+            save(image.as_ref(), /* title */ "");
+        });
     };
-    let download_svg = move |()| export::download_svg(drawing().as_ref(), /* title */ "");
-    let download_png = move |()| export::download_png(drawing().as_ref(), /* title */ "");
+    let download_svg = move |()| download_drawing(export::download_svg);
+    let download_png = move |()| download_drawing(export::download_png);
     let download_page = move |()| {
         record_in_history(&url_state_of(player, /* embed */ false));
         export::page::download();

@@ -271,7 +271,7 @@ fn NextScenario(player: Player) -> impl IntoView {
         Some(view! {
             <p class="next-step">
                 "Next on this path: "
-                <a data-role="next-step" href=url::gallery_fragment(name)>{title}</a>
+                <a data-role="next-step" href=url::gallery_href(name)>{title}</a>
             </p>
         })
     }

@@ -22,7 +22,7 @@ pub(super) struct Form {
 impl Form {
     pub(super) fn from_url() -> Self {
         let edits = RwSignal::new(read_url());
-        let _ = use_event_listener(window(), ev::hashchange, move |_| {
+        let _ = use_event_listener(window(), ev::popstate, move |_| {
             let _ = edits.try_set(read_url());
         });
         Self { edits }
@@ -85,7 +85,7 @@ fn read_url() -> Edits {
         let field = FIELDS.iter().find(|field| field.key == key)?;
         Some((field.key, js_sys::decode_uri_component(text).map_or(text.into(), String::from)))
     };
-    window().location().hash().unwrap_or_default().split('&').filter_map(parse).collect()
+    url::fragment().split('&').filter_map(parse).collect()
 }
 
 fn write_url(edits: &Edits) {

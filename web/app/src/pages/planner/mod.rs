@@ -34,7 +34,7 @@ pub fn Planner() -> impl IntoView {
         Err(error) => view! { <p>{format_as_sentence(&error.to_string())}</p> }.into_any(),
     };
     let examples = EXAMPLES.map(|(label, parameters)| {
-        view! { <a class="button small" href=format!("#{PLANNER_ROUTE}{parameters}")>{label}</a> }
+        view! { <a class="button small" href=shardlab_ui::url::href(&format!("{PLANNER_ROUTE}{parameters}"))>{label}</a> }
     });
     view! {
         <div class="gallery-page">

@@ -2,21 +2,18 @@
 
 pub mod your_work;
 
-use super::preview::{self, LoadedPreviews, Patterns, Picture};
-use super::site_header::{LEARN_ROUTE, SiteHeader};
+use super::preview::{Patterns, Picture};
+use super::site_header::SiteHeader;
 use leptos::prelude::*;
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
 use shardlab_ui::player::encode_link;
-use shardlab_ui::url::UrlState;
+use shardlab_ui::url::{self, LEARN_ROUTE, UrlState};
 use shardlab_ui::widgets::info::InfoButton;
 
 use your_work::YourWork;
 
 #[component]
 pub fn Playground() -> impl IntoView {
-    let resource = LocalResource::new(preview::load);
-    let previews: LoadedPreviews = Signal::derive(move || resource.get()?.ok());
-    let card = move |preset: &'static Preset| preset_card(preset, previews);
     view! {
         <div class="gallery-page">
             <SiteHeader />
@@ -32,14 +29,14 @@ pub fn Playground() -> impl IntoView {
                 </nav>
                 <Patterns />
                 <h2>"Start from a system"</h2>
-                <ul class="presets">{SYSTEMS.iter().map(card).collect_view()}</ul>
+                <ul class="presets">{SYSTEMS.iter().map(preset_card).collect_view()}</ul>
                 {program_links()}
                 <h2>"Start from a product"</h2>
                 <p>
                     "Each is one of the systems above, configured to resemble the product. None \
                      runs the product's code or predicts its performance."
                 </p>
-                <ul class="presets">{PRODUCTS.iter().map(card).collect_view()}</ul>
+                <ul class="presets">{PRODUCTS.iter().map(preset_card).collect_view()}</ul>
                 <YourWork />
             </main>
         </div>
@@ -53,11 +50,11 @@ fn program_links() -> impl IntoView {
         <h2>"Start from your own code"</h2>
         <p>
             "You can also write the nodes yourself, in JavaScript. Edit "
-            <a class="link" data-role="program-example" href="#gallery=program-gossip">
+            <a class="link" data-role="program-example" href=url::gallery_href("program-gossip")>
                 "a small gossip protocol"
             </a>
             " in its Program panel, or work through "
-            <a class="link" href=format!("#{LEARN_ROUTE}/build")>"the exercises"</a>"."
+            <a class="link" href=url::href(&format!("{LEARN_ROUTE}/build"))>"the exercises"</a>"."
         </p>
     }
 }
@@ -66,11 +63,10 @@ fn preset_link(preset: &'static Preset) -> impl IntoView {
     view! { <a class="link" href=builder_link(&preset.scenario())>{preset.name}</a> }
 }
 
-fn preset_card(preset: &'static Preset, previews: LoadedPreviews) -> impl IntoView {
-    let preview = Signal::derive(move || previews.get()?.get(&preset.preview_name()));
+fn preset_card(preset: &'static Preset) -> impl IntoView {
     view! {
         <li class="preset">
-            <Picture preview />
+            <Picture name=preset.preview_name() />
             <h3>
                 <a href=builder_link(&preset.scenario()) data-preset=preset.id>{preset.name}</a>
             </h3>
@@ -83,6 +79,5 @@ fn preset_card(preset: &'static Preset, previews: LoadedPreviews) -> impl IntoVi
 }
 
 pub(super) fn builder_link(text: &str) -> String {
-    UrlState { encoded_scenario: encode_link(text), builder: true, ..UrlState::default() }
-        .to_fragment()
+    UrlState { encoded_scenario: encode_link(text), builder: true, ..UrlState::default() }.href()
 }

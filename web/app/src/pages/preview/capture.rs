@@ -15,8 +15,6 @@ use web_sys::HtmlElement;
 
 use super::CardVerdict;
 use crate::lab::stage::Stage;
-use crate::pages::hero::run::START;
-use crate::pages::hero::view::RunView;
 use crate::panels::verdicts;
 
 const EVENTS_PER_STEP: u32 = 100_000;
@@ -30,9 +28,9 @@ pub struct Capture {
 }
 
 impl Capture {
-    /// Mounts a card's small stage at a representative time, or else the start page's still.
+    /// Mounts a card's small stage at a representative time.
     #[must_use]
-    pub fn mount(labs: &'static Labs, parent: HtmlElement, scenario: &str, is_card: bool) -> Self {
+    pub fn mount(labs: &'static Labs, parent: HtmlElement, scenario: &str) -> Self {
         let owner = Owner::new();
         let (player, mounted) = owner.with(|| {
             provide_context(labs);
@@ -41,15 +39,9 @@ impl Capture {
                 // Replace the player's session with one that never yields or halts on slow events.
                 *session = Session::open(labs.simulation_registry, scenario);
                 while !session.compute(EVENTS_PER_STEP) {}
-                session.seek(if is_card { card_time(labs, session) } else { START });
+                session.seek(card_time(labs, session));
             });
-            let stage = move || {
-                if is_card {
-                    view! { <Stage player thumbnail=true /> }.into_any()
-                } else {
-                    view! { <RunView player /> }.into_any()
-                }
-            };
+            let stage = move || view! { <Stage player thumbnail=true /> };
             (player, leptos::mount::mount_to(parent, stage))
         });
         Self { player, _mounted: Box::new(mounted), _owner: owner }

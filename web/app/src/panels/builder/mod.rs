@@ -142,7 +142,7 @@ pub fn Builder(player: Player) -> impl IntoView {
                 <p role="status" data-role="save-status">
                     {move || autosave.map(Autosave::status)}
                 </p>
-                <a class="button small" href=format!("#{NEW_ROUTE}")>
+                <a class="button small" href=shardlab_ui::url::href(NEW_ROUTE)>
                     "Start another or open your work"
                 </a>
             </div>

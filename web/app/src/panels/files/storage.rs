@@ -4,7 +4,7 @@ use wasm_bindgen::{JsCast, JsValue};
 use wasm_bindgen_futures::JsFuture;
 
 /// Writes a file to browser storage, or reads it if `bytes` is null. Calls `shardlabFile`, which
-/// `static/load.mjs` defines.
+/// `static/shell/engine.js` defines.
 async fn access_stored_file(name: &str, bytes: &JsValue) -> Option<Vec<u8>> {
     let function =
         js_sys::Reflect::get(&js_sys::global(), &JsValue::from_str("shardlabFile")).ok()?;

@@ -73,7 +73,8 @@ pub fn CodeEditor(
             }
         });
     };
-    host.on_load(move |_| load());
+    // CodeMirror's styles cannot be recorded, so a recording and its takeover show the plain field.
+    shardlab_ui::shell::when_uncovered(load);
     let inputs = Inputs { text, errors, go_to, status };
     keep_in_step(inputs, editor, field);
 

@@ -1,32 +1,17 @@
 // Downloads and starts the wasm module, showing progress, and later fetches the module's separately loaded parts. Also
 // provides the error and crash screens, which must work without the module and preserve the user's scenario.
 
-/** Written by Trunk (`href`, `data-module`) and its post-build hook (the other attributes). */
-const engine = document.querySelector("link[rel=engine]");
-const bindingsUrl = new URL(engine.dataset.module, document.baseURI);
-const linkPreview = document.querySelector(".shell-preview");
-const statusLine = document.getElementById("shell-message");
-const progressBar = document.getElementById("shell-progress");
+import { button, element, engine, root, setProgress, setStatus } from "./site.js";
+
+export const LOADING = "Loading the engine";
 
 const STALL_TIMEOUT_MS = 6000;
 /** The download of a part fails after this long without data, so that the user can retry it. */
 const PART_TIMEOUT_MS = 30000;
-/** Files are saved for offline use once no request has completed for this long. */
-const SAVE_DELAY_MS = 500;
 const CACHE_TIMEOUT_MS = 3000;
-
-function element(tag, properties, ...children) {
-  const node = Object.assign(document.createElement(tag), properties);
-  node.append(...children);
-  return node;
-}
 
 function scenarioField(value) {
   return element("label", {}, "Your scenario", element("textarea", { readOnly: true, value }));
-}
-
-function reloadButton(label, onclick = () => location.reload()) {
-  return element("button", { type: "button", className: "button", onclick }, label);
 }
 
 /** Safari cannot iterate over a stream directly. */
@@ -75,19 +60,16 @@ function explain(error) {
   return `The engine could not be loaded: ${error.message}.`;
 }
 
-let retryOffered = false;
-
-async function offerRetry() {
-  if (retryOffered) return;
-  retryOffered = true;
+/** Reports a failure or a stall, with a button to try again and with the text of a linked scenario. */
+async function offerRetry(sentence) {
   const retry = async () => {
     // Replace damaged copies in the HTTP cache, which a plain reload would reuse.
-    const urls = [bindingsUrl, engine.href];
+    const urls = [engine.dataset.module, engine.href];
     await Promise.allSettled(urls.map((url) => fetch(url, { cache: "reload" })));
     location.reload();
   };
   const text = await linkedScenario();
-  statusLine.after(reloadButton("Retry", retry), text && scenarioField(text));
+  setStatus(sentence, button("Retry", retry), text && scenarioField(text));
 }
 
 /** Fetches a wasm file of a known size, and reports the length of each chunk that arrives. */
@@ -114,38 +96,41 @@ async function fetchWasm(url, size, onChunk, options) {
 async function downloadMainModule() {
   const size = Number(engine.dataset.bytes);
   let received = 0;
-  let lastProgress = performance.now();
-  let settled = false;
+  let stallTimer;
+  let isStalled = false;
+  let isSettled = false;
+  const onStall = () => {
+    isStalled = true;
+    offerRetry(`No data received for ${STALL_TIMEOUT_MS / 1000} s. Waiting for the connection.`);
+  };
   const onChunk = (length) => {
     // If the bindings failed to load, the error message must stay.
-    if (settled) return;
-    lastProgress = performance.now();
+    if (isSettled) return;
+    if (isStalled) setStatus(LOADING);
+    isStalled = false;
+    clearTimeout(stallTimer);
+    stallTimer = setTimeout(onStall, STALL_TIMEOUT_MS);
     received += length;
-    const fraction = received / size;
-    progressBar.style.transform = `scaleX(${fraction})`;
-    statusLine.textContent = fraction < 1 ? `Loading, ${Math.floor(fraction * 100)} %` : "Starting";
+    setProgress(received / size);
   };
-  const watchdog = setInterval(() => {
-    const idle = performance.now() - lastProgress;
-    if (idle < STALL_TIMEOUT_MS) return;
-    statusLine.textContent = `No data received for ${Math.round(idle / 1000)} s. Waiting for the connection.`;
-    offerRetry();
-  }, 1000);
+  onChunk(0);
   try {
-    return await Promise.all([import(bindingsUrl), fetchWasm(engine.href, size, onChunk)]);
+    return await Promise.all([import(engine.dataset.module), fetchWasm(engine.href, size, onChunk)]);
   } finally {
-    settled = true;
-    clearInterval(watchdog);
+    isSettled = true;
+    clearTimeout(stallTimer);
   }
 }
 
 /**
- * The downloads of parts that are in progress, or null if there are none. A part consists of dozens of files, which are
+ * The downloads of parts that are in progress, or null if there are none. A part consists of several files, which are
  * requested together. They form one batch, so that they share one progress bar and one timeout.
  */
 let batch = null;
 /** The URLs of all files of parts that this page has requested so far. */
 const requestedFiles = new Set();
+
+export const isDownloading = () => batch !== null;
 
 function startBatch() {
   const controller = new AbortController();
@@ -201,74 +186,24 @@ globalThis.shardlabFetchPart = async (url, size) => {
   }
 };
 
-/** Shows the recorded picture of the gallery example in the address bar, and hides the preview for any other page. */
-async function showLinkPreview() {
-  const name = location.hash.match(/^#gallery=([\w-]+)(&|$)/)?.[1] ?? "";
-  if (linkPreview.dataset.name === name) return;
-  linkPreview.dataset.name = name;
-  linkPreview.hidden = true;
-  if (!name) return;
-  // The page loads just as well without a preview.
-  const preview = await fetch(`${engine.dataset.linkPreviews}${name}.json`)
-    .then((response) => response.json())
-    .catch(() => null);
-  // The user may have followed another link in the meantime.
-  if (!preview || linkPreview.dataset.name !== name) return;
-  linkPreview.querySelector("strong").textContent = preview.title;
-  // The markup is part of the build. The Content-Security-Policy blocks `style` attributes, but not the object model.
-  linkPreview.querySelector(".card-stage").innerHTML = preview.picture;
-  for (const styled of linkPreview.querySelectorAll("[data-style]")) styled.style.cssText = styled.dataset.style;
-  linkPreview.hidden = false;
-}
-globalThis.shardlabShowLinkPreview = showLinkPreview;
-
-/**
- * Has the service worker keep each file that this page has used, so that the same page opens offline. A visit to any
- * page of the site saves all of it. A link to a scenario and an embedded page do not, because their visitor may never
- * want more than that one run.
- */
-async function saveForOffline() {
-  const { serviceWorker } = navigator;
-  await serviceWorker.register("./offline.js");
-  const usedFiles = () => performance.getEntriesByType("resource").map((entry) => entry.name);
-  const save = () => {
-    // Leave the connection to a part that the user is waiting for.
-    if (batch) return saveSoon();
-    const isScenarioLink = /^#(gallery=|\d+\.)/.test(location.hash);
-    const wantsAll = !isScenarioLink && !document.documentElement.dataset.embed && !navigator.connection?.saveData;
-    serviceWorker.controller?.postMessage({ files: usedFiles(), wantsAll });
-  };
-  let timer;
-  const saveSoon = () => {
-    clearTimeout(timer);
-    timer = setTimeout(save, SAVE_DELAY_MS);
-  };
-  // The reply is "all" or "used". End-to-end tests wait for it before they cut the connection.
-  serviceWorker.onmessage = ({ data: saved }) => (document.documentElement.dataset.offline = saved);
-  serviceWorker.oncontrollerchange = saveSoon;
-  addEventListener("hashchange", saveSoon);
-  // A request is listed only once it has completed, which may be after the service worker has taken over.
-  new PerformanceObserver(saveSoon).observe({ type: "resource", buffered: true });
-}
-
-async function start() {
-  if (!globalThis.WebAssembly) throw new Error("no WebAssembly");
-  // `saveForOffline` reads this list of requests, which by default ends after 250.
-  performance.setResourceTimingBufferSize(2000);
-  showLinkPreview();
-  addEventListener("hashchange", showLinkPreview);
-  const [bindings, bytes] = await downloadMainModule();
-  // Runs `main`, which mounts the application. Compilation is not streamed because Firefox sometimes misses the end of
-  // a stream written by a script.
-  await bindings.default({ module_or_path: bytes });
-  // From now on the application asks for a preview, and only if it has to wait for a lab.
-  removeEventListener("hashchange", showLinkPreview);
-  // `shardlab` has the API of the JavaScript package, and `loadLabs`.
-  const { run, parse, sweep, version, loadLabs, loadQuickJs } = bindings;
-  globalThis.shardlab = { run, parse, sweep, version, loadLabs, loadQuickJs };
-  globalThis.wasmBindings = bindings;
-  // Offline mode is optional: insecure origins and some private windows have no service workers.
-  saveForOffline().catch(() => {});
+/** Downloads the main module and mounts the application. Returns false if that fails, and says why. */
+export async function loadEngine() {
+  try {
+    if (!globalThis.WebAssembly) throw new Error("no WebAssembly");
+    const [bindings, bytes] = await downloadMainModule();
+    // Runs `main`, which mounts the application. Compilation is not streamed because Firefox sometimes misses the end
+    // of a stream written by a script.
+    await bindings.default({ module_or_path: bytes });
+    // `shardlab` has the API of the JavaScript package, and `loadLabs`.
+    const { run, parse, sweep, version, loadLabs, loadQuickJs } = bindings;
+    globalThis.shardlab = { run, parse, sweep, version, loadLabs, loadQuickJs };
+    globalThis.wasmBindings = bindings;
+    return true;
+  } catch (error) {
+    console.error(error);
+    await offerRetry(explain(error));
+    return false;
+  }
 }
 
 /** The current scenario, held outside wasm memory so that it survives a panic. */
@@ -284,7 +219,7 @@ globalThis.shardlabShowCrashScreen = (message) => {
     element("h2", {}, "The engine stopped on an internal error. Your scenario is preserved below."),
     element("pre", {}, message),
     scenarioField(savedScenario),
-    reloadButton("Reload the page"),
+    button("Reload the page", () => location.reload()),
   );
   screen.setAttribute("role", "alert");
   document.body.prepend(screen);
@@ -293,7 +228,7 @@ globalThis.shardlabShowCrashScreen = (message) => {
 /** Stores an uploaded file in the browser or, without `bytes`, reads it back. Returns null on a miss or failure. */
 globalThis.shardlabFile = (name, bytes) => {
   const access = async () => {
-    const url = `./file/${encodeURIComponent(name)}`;
+    const url = new URL(`file/${encodeURIComponent(name)}`, root);
     const cache = await caches.open("shardlab-files");
     if (bytes) return cache.put(url, new Response(bytes));
     const found = await cache.match(url);
@@ -302,14 +237,3 @@ globalThis.shardlabFile = (name, bytes) => {
   const timeout = new Promise((resolve) => setTimeout(resolve, CACHE_TIMEOUT_MS, null));
   return Promise.race([access().catch(() => null), timeout]);
 };
-
-// The application performs the actions whose buttons are marked; see web/app/src/pages/hero/action.rs.
-for (const button of document.querySelectorAll("#shell .hero-buttons button")) {
-  button.onclick = () => button.setAttribute("aria-busy", "true");
-}
-
-start().catch((error) => {
-  console.error(error);
-  statusLine.textContent = explain(error);
-  offerRetry();
-});

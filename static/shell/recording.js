@@ -1,0 +1,229 @@
+// Shows a recording of the page until the application has drawn the same thing, and navigates between paths.
+//
+// The release build records the application's markup for every path (tests/src/pages). A *recording* has one *still* for
+// each beat of a story, and another for narrow windows wherever that differs. The still in `#shell` *covers* the
+// application, which meanwhile mounts invisibly in `#app`. A view that is still waiting for something has the attribute
+// `data-pending`. Once no view has it, the application *takes over*: it becomes visible, and the still is removed.
+//
+// For example, a reader opens a lesson and presses Continue twice. Each press changes the address and shows the next
+// still. The application then arrives, reads `#3` from the address and draws the third beat, and takes over.
+//
+// Invariant: the address is the only state that the stills and the application share. Every navigation changes it and
+// fires `popstate`, to which both listen.
+
+import { LOADING } from "./engine.js";
+import { button, engine, pointAtStatus, root, setProgress, setStatus } from "./site.js";
+
+const html = document.documentElement;
+const app = document.getElementById("app");
+const shell = document.getElementById("shell");
+const narrowWindow = matchMedia("(max-width: 800px)");
+
+/** Views measure themselves after they have appeared, some of them on a timer of 100 ms. */
+const SETTLING_MS = 130;
+/** A view that computes for this long is shown anyway, since it has its own progress bar and Cancel button. */
+const MAX_COMPUTING_MS = 5000;
+/** The running application is covered again if a link makes the reader wait for this long. */
+const MAX_WAIT_MS = 250;
+
+/** A link of version 1.0 to a page that now has a path: the route, a beat and the parameters. */
+const OLD_LINK = /^#(gallery=[\w-]+|learn[\w/-]*?|examples|new|advisor|planner)(?:\/(\d+))?(?:&(.*))?$/;
+/** The fragments for which a recording is right: nothing, a beat, or a moment and a view of a run. */
+const RECORDED_FRAGMENT = /^#?(\d*|((at|sel|view)=[^&]*&?)+)$/;
+
+let recording = readRecording(document);
+let isCovering = true;
+let nextCheck;
+
+/** Returns null if the document has no recording, as in a development build. */
+function readRecording(source) {
+  const first = source.querySelector("#shell[data-path]");
+  if (!first) return null;
+  const others = [...source.querySelectorAll("template[data-beat]")];
+  return {
+    sharedLists: [...first.querySelectorAll("[data-shared]")].map((list) => list.innerHTML),
+    url: new URL(first.dataset.path, root),
+    title: source.title,
+    stills: [first, ...others].map(({ dataset, innerHTML }) => ({ ...dataset, markup: innerHTML })),
+  };
+}
+
+/** Returns null if the path has no recording, or if it cannot be fetched. */
+async function fetchRecording(pathname) {
+  if (recording?.url.pathname === pathname) return recording;
+  try {
+    const text = await (await fetch(pathname)).text();
+    const found = readRecording(new DOMParser().parseFromString(text, "text/html"));
+    // Some hosts answer an unknown path with the start page.
+    return found?.url.pathname === pathname ? found : null;
+  } catch {
+    return null;
+  }
+}
+
+/** The address at which the current page has been recorded, or null if the recording would show something else. */
+function recordedAddress() {
+  if (!("paths" in engine.dataset) || /embed=1/.test(location.search)) return null;
+  const address = new URL(location.pathname.replace(/index\.html$/, "") + location.hash, root);
+  const [, route, beat, parameters] = location.hash.match(OLD_LINK) ?? [];
+  if (route) {
+    // web/ui/src/url.rs defines the paths.
+    address.pathname = `${root.pathname}${route.replace("gallery=", "examples/").replace(/^new$/, "playground")}/`;
+    address.hash = [beat, parameters].filter(Boolean).join("&");
+  }
+  return RECORDED_FRAGMENT.test(address.hash) ? address : null;
+}
+
+function setCovering(value) {
+  isCovering = app.inert = value;
+  html.toggleAttribute("data-covered", value);
+  // The application neither plays nor saves progress while it is covered; see web/ui/src/shell.rs.
+  dispatchEvent(new Event("shardlab-cover"));
+}
+
+function showStill() {
+  const beat = location.hash.match(/^#(\d+)$/)?.[1] ?? "1";
+  const ofBeat = recording.stills.filter((still) => still.beat === beat);
+  const candidates = ofBeat.length > 0 ? ofBeat : recording.stills.filter((still) => still.beat === "1");
+  // A narrow still follows the wide one of its beat.
+  const still = candidates.at(narrowWindow.matches ? -1 : 0);
+  const focusedRole = shell.contains(document.activeElement) && document.activeElement.dataset.role;
+  // The markup is part of the build. The Content-Security-Policy blocks `style` attributes, but not the object model.
+  shell.innerHTML = still.markup;
+  // A narrow still leaves out the long lists that it has in common with the wide one.
+  shell.querySelectorAll("[data-shared]").forEach((list, index) => (list.innerHTML ||= recording.sharedLists[index]));
+  for (const styled of shell.querySelectorAll("[data-style]")) styled.style.cssText = styled.dataset.style;
+  for (const link of shell.querySelectorAll("a[href]")) {
+    link.setAttribute("href", new URL(link.getAttribute("href"), recording.url));
+  }
+  if (focusedRole) shell.querySelector(`[data-role="${focusedRole}"]`)?.focus({ preventScroll: true });
+}
+
+/** Covers the application with the recording of the current address, if there is one and the reader would have to wait. */
+export async function showRecording() {
+  const { href } = location;
+  const isWanted = () => location.href === href && (isCovering || app.querySelector("[data-role=download]"));
+  const address = recordedAddress();
+  const isSamePage = isCovering && recording && recording.url.pathname === address?.pathname;
+  if (!isSamePage) {
+    // The first page of a visit must not flash by. After a click, the previous page stays until the next has arrived.
+    if (!address || address.pathname !== location.pathname) shell.replaceChildren();
+    if (!isCovering) await new Promise((resolve) => setTimeout(resolve, MAX_WAIT_MS));
+    const found = address && isWanted() ? await fetchRecording(address.pathname) : null;
+    if (!isWanted()) return;
+    if (!found) return shell.replaceChildren();
+    recording = found;
+    document.title = found.title;
+  }
+  history.replaceState(null, "", address);
+  showStill();
+  if (!isCovering) {
+    setCovering(true);
+    setStatus(LOADING);
+    takeOverWhenDrawn();
+  }
+  if (!isSamePage) {
+    scrollTo(0, 0);
+    shell.querySelector("h1[tabindex]")?.focus();
+  }
+}
+
+/** The element of the application that has the same place as this one has in the still. */
+function counterpart(original) {
+  if (original === shell) return app;
+  const position = [...original.parentElement.children].indexOf(original);
+  const found = counterpart(original.parentElement)?.children[position];
+  return found?.localName === original.localName ? found : undefined;
+}
+
+/** Shows the application, with the scroll positions and the focus that the reader has left in the still. */
+function takeOver() {
+  const scroll = { left: scrollX, top: scrollY, behavior: "instant" };
+  const focused = shell.contains(document.activeElement) && counterpart(document.activeElement);
+  const pressed = [...shell.querySelectorAll("[data-waits=pressed]")].map(counterpart);
+  for (const original of shell.querySelectorAll("*")) {
+    const { localName, open, scrollLeft, scrollTop } = original;
+    if (localName === "details") counterpart(original)?.toggleAttribute("open", open);
+    if (scrollLeft || scrollTop) counterpart(original)?.scrollTo(scrollLeft, scrollTop);
+  }
+  const hadStill = shell.hasChildNodes();
+  shell.replaceChildren();
+  setStatus(null);
+  setCovering(false);
+  if (hadStill) scrollTo(scroll);
+  if (focused) focused.focus({ preventScroll: true });
+  for (const control of pressed) control?.click();
+}
+
+/** Watches the mounted application until it can take over, and meanwhile relays its failed downloads. */
+export function takeOverWhenDrawn() {
+  let lastPending = performance.now();
+  let lastDownload = lastPending;
+  let reportedFailure = null;
+  const check = () => {
+    const now = performance.now();
+    if (app.querySelector("[data-pending]")) lastPending = now;
+    if (app.querySelector("[data-role=download]")) lastDownload = now;
+    const failure = app.querySelector("[data-role=download].failed");
+    if (failure !== reportedFailure) {
+      const retry = button("Retry", () => failure.querySelector("button").click());
+      failure ? setStatus(failure.querySelector("p").textContent, retry) : setStatus(LOADING);
+      reportedFailure = failure;
+    }
+    const isDrawn = now - lastPending > SETTLING_MS || now - lastDownload > MAX_COMPUTING_MS;
+    if (isDrawn || !shell.hasChildNodes()) takeOver();
+    else nextCheck = requestAnimationFrame(check);
+  };
+  cancelAnimationFrame(nextCheck);
+  check();
+}
+
+/** Goes to an address of this site without loading another document. */
+function navigate(url, isSameEntry = url.href === location.href) {
+  history[isSameEntry ? "replaceState" : "pushState"](null, "", url);
+  dispatchEvent(new PopStateEvent("popstate"));
+}
+
+/** Follows a story's `data-next` or `data-previous`. As in the application, beats share one history entry. */
+function stepStory(direction) {
+  const target = shell.querySelector(".story-controls")?.dataset[direction];
+  if (!target) return;
+  const url = new URL(target, recording.url);
+  navigate(url, url.pathname === location.pathname);
+  document.getElementById("shell-narration").textContent = shell.querySelector(".story-beat")?.textContent;
+}
+
+addEventListener("popstate", showRecording);
+addEventListener("shardlab-download-progress", ({ detail }) => isCovering && setProgress(detail));
+narrowWindow.onchange = () => shell.hasChildNodes() && showStill();
+
+addEventListener("click", (event) => {
+  const link = event.target.closest?.("a[href]:not([target], [download])");
+  const hasModifier = event.ctrlKey || event.metaKey || event.shiftKey || event.altKey;
+  if (!link || hasModifier || event.defaultPrevented) return;
+  // A bare fragment, such as a link to a scenario, belongs to the site's root.
+  const url = new URL(link.getAttribute("href"), "paths" in engine.dataset ? root : location);
+  if (!url.href.startsWith(root.href) || !url.pathname.endsWith("/")) return;
+  event.preventDefault();
+  navigate(url);
+});
+
+shell.addEventListener("focusin", ({ target }) => target.matches("textarea") && pointAtStatus());
+
+shell.addEventListener("click", ({ target }) => {
+  const control = target.closest("[data-step], [data-waits]");
+  if (!control) return;
+  if (control.dataset.step) return stepStory(control.dataset.step);
+  // The application receives the press when it takes over. A second press withdraws it.
+  control.dataset.waits = control.dataset.waits ? "" : "pressed";
+  pointAtStatus();
+});
+
+document.addEventListener("keydown", (event) => {
+  if (!isCovering) return;
+  // The hidden application listens on the window, and must not react.
+  event.stopPropagation();
+  const hasModifier = event.ctrlKey || event.metaKey || event.shiftKey || event.altKey;
+  const direction = { ArrowLeft: "previous", ArrowRight: "next" }[event.key];
+  if (direction && !hasModifier && !event.target.matches("textarea, .prose-table")) stepStory(direction);
+});

@@ -1,0 +1,45 @@
+// The site's location, and the status line that reports on downloads.
+
+/** Written by Trunk (`href`, `data-module`), its post-build hook and the recorder (the other attributes). */
+export const engine = document.querySelector("link[rel=engine]");
+
+/** The directory of the site, which can be any directory of its host. */
+export const root = new URL(".", engine.href);
+
+// A relative URL changes its meaning when the application moves to another path, and the Content-Security-Policy
+// forbids a `base` element. All URLs that are used later are therefore resolved now.
+for (const link of document.querySelectorAll("link")) {
+  // Changing the style sheet's own attribute would load it again.
+  link.setAttribute(link.rel === "stylesheet" ? "data-url" : "href", link.href);
+}
+for (const name of ["module", "worker", "files"]) engine.dataset[name] = new URL(engine.dataset[name], root);
+engine.dataset.root = root.pathname;
+
+export function element(tag, properties, ...children) {
+  const node = Object.assign(document.createElement(tag), properties);
+  node.append(...children);
+  return node;
+}
+
+export const button = (label, onclick) => element("button", { type: "button", className: "button", onclick }, label);
+
+const statusBox = document.querySelector(".shell-load");
+const statusText = document.getElementById("shell-message");
+const statusControls = document.getElementById("shell-controls");
+
+/** Shows a sentence with the controls that belong to it. Without a sentence, the status line is hidden. */
+export function setStatus(sentence, ...controls) {
+  statusBox.hidden = !sentence;
+  statusText.textContent = sentence ?? "";
+  statusControls.replaceChildren(...controls);
+}
+
+/** A mere progress report is only a thin bar, until this spells it out and draws the eye to it. */
+export function pointAtStatus() {
+  statusBox.classList.add("is-awaited");
+  statusBox.animate([{ boxShadow: "0 0 0 6px var(--waiting)" }, {}], 900);
+}
+
+export function setProgress(fraction) {
+  document.getElementById("shell-progress").style.transform = `scaleX(${fraction})`;
+}
