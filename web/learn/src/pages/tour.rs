@@ -5,7 +5,7 @@
 use leptos::prelude::*;
 use shardlab_app::panels::download::with_downloaded;
 
-use super::{frame, waiting};
+use super::{frame, name_tab, waiting};
 use crate::bundle;
 use crate::prose::Prose;
 
@@ -19,5 +19,9 @@ fn render(markdown: &str) -> AnyView {
     let (title, body) = markdown.split_once('\n').unwrap_or((markdown, ""));
     let body = Prose::default().blocks(body);
     let content = view! { <div class="learn-tour">{body}</div> };
-    frame(title.trim_start_matches("# "), content.into_any())
+    let title = title.trim_start_matches("# ");
+    let page = frame(title, content.into_any());
+    // Some chapters have the same title as a lesson.
+    name_tab(title, "Tour of the source");
+    page
 }
