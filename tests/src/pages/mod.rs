@@ -125,22 +125,30 @@ fn record_all(address: &str, size: [u32; 2], paths: &[String]) -> Result<Vec<Rec
     let window = Window::open(Engine::Chromium)?;
     window.set_viewport(size)?;
     let script = format!("{}\nreturn record(arguments[0]);", include_str!("record.js"));
-    let mut recordings = Vec::new();
-    for chunk in paths.chunks(PAGES_PER_START) {
+    let (mut recordings, mut failures) = (Vec::new(), 0);
+    for (start, chunk) in paths.chunks(PAGES_PER_START).enumerate() {
         // The query makes the browser load the document again. The advisor saves no progress.
-        window.navigate(&format!("{address}?{}#advisor", recordings.len()))?;
+        window.navigate(&format!("{address}?{start}#advisor"))?;
         window.wait_until("window.wasmBindings && document.querySelector('.advisor')")?;
         window.run_async("await shardlab.loadLabs(); await shardlab.loadQuickJs()", &[])?;
         for path in chunk {
-            let failed = |error: String| format!("cannot record `{path}` at {size:?}: {error}");
-            let recording = window.run_async(&script, &[json!(path)]).map_err(failed)?;
-            recordings.push(Recording::deserialize(recording).map_err(|error| error.to_string())?);
+            let recording = window.run_async(&script, &[json!(path)]);
+            // A recording takes minutes, so it goes on after a failure in order to report them all.
+            match recording
+                .and_then(|json| serde_json::from_value(json).map_err(|error| error.to_string()))
+            {
+                Ok(recording) => recordings.push(recording),
+                Err(error) => {
+                    eprintln!("cannot record `{path}` at {size:?}: {error}");
+                    failures += 1;
+                }
+            }
         }
         if size == WIDE {
             println!("recorded {} of {} pages of this round", recordings.len(), paths.len());
         }
     }
-    Ok(recordings)
+    if failures == 0 { Ok(recordings) } else { Err(format!("{failures} pages were not recorded")) }
 }
 
 fn ensure_unique_titles(site: &Site) -> Result<(), String> {

@@ -6,6 +6,8 @@ const root = new URL(document.querySelector("link[rel=engine]").dataset.root, lo
 
 /** The markup counts as settled once it has not changed for this long. Pictures measure themselves every 100 ms. */
 const SETTLED_MS = 110;
+/** A long example goes on filling its timeline. The takeover does not wait for that, so neither need its still. */
+const MAX_CHANGING_MS = 1000;
 const TIMEOUT_MS = 50000;
 const DESCRIPTION_LENGTH = 200;
 
@@ -20,14 +22,16 @@ const TEXT = ".prose, .brief .question";
 /** Waits until nothing is pending and the markup has stopped changing. */
 async function settle() {
   const started = performance.now();
-  let [markup, changedAt] = ["", started];
-  while (performance.now() - changedAt < SETTLED_MS) {
+  let [markup, changedAt, pendingAt] = ["", started, started];
+  while (performance.now() - changedAt < SETTLED_MS && changedAt - pendingAt < MAX_CHANGING_MS) {
     await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
     const pending = app.querySelector("[data-pending]");
     const failure = document.querySelector("#crash-screen, [data-role=learn-error], [data-role=download].failed");
     if (failure) throw new Error(failure.textContent);
     if (pending || markup !== app.innerHTML) [markup, changedAt] = [app.innerHTML, performance.now()];
-    if (changedAt - started > TIMEOUT_MS) throw new Error(`it never settles: ${pending?.outerHTML.slice(0, 300)}`);
+    if (!pending) continue;
+    pendingAt = changedAt;
+    if (pendingAt - started > TIMEOUT_MS) throw new Error(`it is still waiting: ${pending.outerHTML.slice(0, 300)}`);
   }
 }
 
