@@ -1,7 +1,7 @@
 // Downloads and starts the wasm module, showing progress, and later fetches the module's separately loaded parts. Also
 // provides the error and crash screens, which must work without the module and preserve the user's scenario.
 
-import { button, element, engine, root, setProgress, setStatus } from "./site.js";
+import { button, element, engine, loadStyleSheet, root, setProgress, setStatus } from "./site.js";
 
 export const LOADING = "Loading the engine";
 
@@ -92,8 +92,8 @@ async function fetchWasm(url, size, onChunk, options) {
   return bytes;
 }
 
-/** Fetches the JavaScript bindings and the main wasm file in parallel, reporting progress and stalls. */
-async function downloadMainModule() {
+/** Fetches the JavaScript bindings, the main wasm file and the style sheet in parallel, reporting progress and stalls. */
+async function downloadMainModule(styles) {
   const size = Number(engine.dataset.bytes);
   let received = 0;
   let stallTimer;
@@ -115,7 +115,7 @@ async function downloadMainModule() {
   };
   onChunk(0);
   try {
-    return await Promise.all([import(engine.dataset.module), fetchWasm(engine.href, size, onChunk)]);
+    return await Promise.all([import(engine.dataset.module), fetchWasm(engine.href, size, onChunk), styles]);
   } finally {
     isSettled = true;
     clearTimeout(stallTimer);
@@ -189,8 +189,10 @@ globalThis.shardlabFetchPart = async (url, size) => {
 /** Downloads the main module and mounts the application. Returns false if that fails, and says why. */
 export async function loadEngine() {
   try {
+    // The error message and the search need the style sheet too.
+    const styles = loadStyleSheet();
     if (!globalThis.WebAssembly) throw new Error("no WebAssembly");
-    const [bindings, bytes] = await downloadMainModule();
+    const [bindings, bytes] = await downloadMainModule(styles);
     // Runs `main`, which mounts the application. Compilation is not streamed because Firefox sometimes misses the end
     // of a stream written by a script.
     await bindings.default({ module_or_path: bytes });

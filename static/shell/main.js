@@ -7,7 +7,7 @@ import { keepUsedFiles } from "./offline.js";
 import { showRecording, takeOverWhenDrawn } from "./recording.js";
 
 showRecording();
-// The download waits for the first paint, so that it does not compete with the style sheet.
+// The download waits for the first paint, so that it does not compete with the page itself.
 requestAnimationFrame(() =>
   setTimeout(async () => {
     if (!(await loadEngine())) return;

@@ -12,7 +12,7 @@
 // fires `popstate`, to which both listen.
 
 import { LOADING } from "./engine.js";
-import { button, engine, pointAtStatus, root, setProgress, setStatus } from "./site.js";
+import { button, engine, pointAtStatus, root, setProgress, setStatus, useRules } from "./site.js";
 
 const html = document.documentElement;
 const app = document.getElementById("app");
@@ -53,9 +53,11 @@ async function fetchRecording(pathname) {
   if (recording?.url.pathname === pathname) return recording;
   try {
     const text = await (await fetch(pathname)).text();
-    const found = readRecording(new DOMParser().parseFromString(text, "text/html"));
+    // Parsing another page's `style` element would violate this page's Content-Security-Policy.
+    const [styleElement, rules] = text.match(/<style>(.*?)<\/style>/s);
+    const found = readRecording(new DOMParser().parseFromString(text.replace(styleElement, ""), "text/html"));
     // Some hosts answer an unknown path with the start page.
-    return found?.url.pathname === pathname ? found : null;
+    return found?.url.pathname === pathname ? { ...found, rules } : null;
   } catch {
     return null;
   }
@@ -113,6 +115,7 @@ export async function showRecording() {
     if (!isWanted()) return;
     if (!found) return shell.replaceChildren();
     recording = found;
+    if (found.rules) useRules(found.rules);
     document.title = found.title;
   }
   history.replaceState(null, "", address);

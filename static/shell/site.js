@@ -1,4 +1,4 @@
-// The site's location, and the status line that reports on downloads.
+// The site's location, its style sheet, and the status line that reports on downloads.
 
 /** Written by Trunk (`href`, `data-module`), its post-build hook and the recorder (the other attributes). */
 export const engine = document.querySelector("link[rel=engine]");
@@ -19,6 +19,32 @@ export function element(tag, properties, ...children) {
   const node = Object.assign(document.createElement(tag), properties);
   node.append(...children);
   return node;
+}
+
+/** Set until the whole style sheet has been loaded. A recorded page starts with only the rules that it needs itself. */
+let deferredStyles = document.querySelector("link[rel=deferred-styles]");
+
+/** Styles another page's recording for as long as the whole sheet is missing. */
+export function useRules(css) {
+  if (!deferredStyles) return;
+  // The Content-Security-Policy has no hash for these rules, but it does not restrict the object model.
+  const sheet = new CSSStyleSheet();
+  sheet.replaceSync(css);
+  document.adoptedStyleSheets = [sheet];
+}
+
+export async function loadStyleSheet() {
+  if (!deferredStyles) return;
+  const link = element("link", { rel: "stylesheet", href: deferredStyles.href });
+  link.dataset.url = link.href;
+  await new Promise((resolve, reject) => {
+    link.onload = resolve;
+    link.onerror = () => reject(new Error("its style sheet is missing"));
+    deferredStyles.after(link);
+  });
+  deferredStyles = null;
+  document.querySelector("head > style").remove();
+  document.adoptedStyleSheets = [];
 }
 
 export const button = (label, onclick) => element("button", { type: "button", className: "button", onclick }, label);

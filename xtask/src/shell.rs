@@ -6,6 +6,7 @@ use std::process::Command;
 use std::{env, fs};
 
 use anyhow::{Context, Result, ensure};
+use base64::prelude::{BASE64_STANDARD, Engine as _};
 use sha2::{Digest, Sha256};
 
 /// The workspace root.
@@ -136,6 +137,11 @@ pub fn files(dir: &Path) -> Result<Vec<PathBuf>> {
 /// The first 64 bits of SHA-256, in hexadecimal.
 pub fn short_hash(content: impl AsRef<[u8]>) -> String {
     Sha256::digest(content).iter().take(8).map(|byte| format!("{byte:02x}")).collect()
+}
+
+/// The source with which a Content-Security-Policy allows an inline element with this content.
+pub fn policy_hash(content: &str) -> String {
+    format!("'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(content)))
 }
 
 /// Replaces the first `from` in a generated file, and fails if there is none.

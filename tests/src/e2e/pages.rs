@@ -25,14 +25,19 @@ const EXERCISE: &str = "learn/build/hash-ring/";
 const CONTINUE: &str = "#shell [data-role=continue]";
 const MAX_CONTENT_BYTES: usize = 115_000;
 
+/// The megabytes that optimizing the engine for speed adds to a page, without and with SQL. See
+/// "Size or speed" in `docs/benchmarks.md`.
+const FAST_CORE: f64 = 0.32;
+const FAST_SQL: f64 = 1.76;
+
 /// The most that a page may download until it is live: its path, megabytes and requests.
 const LIVE_LIMITS: [(&str, f64, usize); 6] = [
-    ("", 5.3, 25),
-    ("learn/lessons/what-is-a-shard/", 6.2, 32),
-    (LESSON, 3.3, 25),
-    (EXERCISE, 3.1, 25),
-    (EXAMPLE, 2.4, 18),
-    ("examples/sql-joins/", 5.3, 25),
+    ("", 5.3 + FAST_SQL, 25),
+    ("learn/lessons/what-is-a-shard/", 6.2 + FAST_SQL, 32),
+    (LESSON, 3.3 + FAST_CORE, 25),
+    (EXERCISE, 3.1 + FAST_CORE, 25),
+    (EXAMPLE, 2.4 + FAST_CORE, 18),
+    ("examples/sql-joins/", 5.3 + FAST_SQL, 25),
 ];
 
 /// Directs the context to a site with recorded pages, which is served until the result is dropped.
@@ -292,21 +297,10 @@ pub(super) fn downloads_stay_within_their_limits(ctx: &mut TestContext<'_>) -> R
     if !has_all_pages(ctx) {
         return Ok(());
     }
-    // A page shows its content once its HTML and the style sheet have arrived.
-    let files = paths::files(ctx.dist);
-    let is_style_sheet = |file: &&PathBuf| {
-        file.parent() == Some(ctx.dist)
-            && file.extension().is_some_and(|found| found == "css")
-            && !file.ends_with("noscript.css")
-    };
-    let style_bytes = files
-        .iter()
-        .filter(is_style_sheet)
-        .map(|file| gzipped_size(file))
-        .sum::<Result<usize, _>>()?;
+    // A page shows its content once its HTML has arrived.
     let mut problems = Vec::new();
-    for page in files.iter().filter(|file| file.ends_with("index.html")) {
-        let bytes = style_bytes + gzipped_size(page)?;
+    for page in paths::files(ctx.dist).iter().filter(|file| file.ends_with("index.html")) {
+        let bytes = gzipped_size(page)?;
         if bytes > MAX_CONTENT_BYTES {
             problems.push(format!("{} needs {bytes} bytes", page.display()));
         }

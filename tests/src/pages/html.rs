@@ -1,8 +1,11 @@
-//! Writes the recorded pages and the sitemap. Each page is a copy of the built `index.html`, and has
-//! the same scripts and therefore the same Content-Security-Policy.
+//! Writes the recorded pages and the sitemap. Each page is a copy of the built `index.html`, with
+//! the same scripts. Its Content-Security-Policy differs only in the hash of its inline rules.
 
 use std::path::Path;
 
+use xtask::shell::policy_hash;
+
+use super::styles::StyleSheet;
 use super::{Page, Site};
 use crate::paths;
 
@@ -11,12 +14,17 @@ const LINK: &str = r#"<link rel="engine""#;
 pub(super) const LINK_WITH_PATHS: &str = r#"<link rel="engine" data-paths"#;
 const TITLE: &str = "<title>Shardlab</title>";
 const SHELL: &str = r#"<div id="shell"></div>"#;
+const STYLE_POLICY: &str = "style-src 'self'";
+const STYLE_LINK: &str = r#"<link rel="stylesheet" href=""#;
+/// Browsers ignore this relation. `static/shell/site.js` loads the sheet after the first paint.
+const DEFERRED_STYLE_LINK: &str = r#"<link rel="deferred-styles" href=""#;
 /// The name of the style sheet, beside a page, that only a browser without scripts fetches.
 const NO_SCRIPT_STYLES: &str = "noscript.css";
 
 /// The built `index.html`, with its places for a page's title and its recording.
 pub(super) struct Template<'a> {
     html: String,
+    style_sheet: StyleSheet,
     public_url: Option<&'a str>,
 }
 
@@ -29,11 +37,19 @@ pub(super) fn paragraphs(texts: &[String]) -> String {
 }
 
 impl<'a> Template<'a> {
-    pub(super) fn new(html: &str, public_url: Option<&'a str>) -> Result<Self, String> {
-        match [LINK, TITLE, SHELL].iter().find(|place| html.matches(**place).count() != 1) {
-            Some(place) => Err(format!("index.html should contain {place} once")),
-            None => Ok(Self { html: html.replace(LINK, LINK_WITH_PATHS), public_url }),
+    /// `read_file` returns the text of a file that `html` links to.
+    pub(super) fn new(
+        html: &str,
+        read_file: impl Fn(&str) -> Result<String, String>,
+        public_url: Option<&'a str>,
+    ) -> Result<Self, String> {
+        let places = [LINK, TITLE, SHELL, STYLE_POLICY, STYLE_LINK];
+        if let Some(place) = places.iter().find(|place| html.matches(**place).count() != 1) {
+            return Err(format!("index.html should contain {place} once"));
         }
+        let style_url = html.split(STYLE_LINK).nth(1).and_then(|rest| rest.split('"').next());
+        let style_sheet = StyleSheet::parse(&read_file(style_url.unwrap_or_default())?)?;
+        Ok(Self { html: html.replace(LINK, LINK_WITH_PATHS), style_sheet, public_url })
     }
 
     pub(super) fn without_recording(&self) -> &str {
@@ -58,8 +74,14 @@ impl<'a> Template<'a> {
     fn render(&self, path: &str, page: &Page) -> String {
         let (head, body) = self.html.split_once(SHELL).expect("`new` has found the place");
         let to_root = "../".repeat(path.matches('/').count());
-        let head = head.replace(r#"href="./"#, &format!(r#"href="./{to_root}"#));
-        head.replace(TITLE, &self.metadata(path, page)) + &recording(path, page) + body
+        let body = recording(path, page) + body;
+        let rules = self.style_sheet.rules_for(&body);
+        let head = head
+            .replace(r#"href="./"#, &format!(r#"href="./{to_root}"#))
+            .replace(STYLE_POLICY, &format!("{STYLE_POLICY} {}", policy_hash(&rules)))
+            .replace(STYLE_LINK, &format!("<style>{rules}</style>{DEFERRED_STYLE_LINK}"))
+            .replace(TITLE, &self.metadata(path, page));
+        head + &body
     }
 
     fn metadata(&self, path: &str, page: &Page) -> String {
@@ -144,9 +166,11 @@ mod tests {
 
     #[test]
     fn a_page_has_its_own_metadata_and_finds_the_sites_files() {
-        let built =
-            format!(r#"{TITLE}{LINK} href="./a.wasm" />{SHELL}<script>'href="./'</script>"#);
-        let template = Template::new(&built, Some("https://example.org/lab/")).unwrap();
+        let head =
+            format!(r#"{STYLE_POLICY}{TITLE}{STYLE_LINK}./a.css" />{LINK} href="./a.wasm" />"#);
+        let built = format!(r#"{head}{SHELL}<script>'href="./'</script>"#);
+        let read_file = |_: &str| Ok("p{a:b}.unused{a:b}".to_owned());
+        let template = Template::new(&built, read_file, Some("https://example.org/lab/")).unwrap();
         let page = Page { wide: story(["one", "two"]), narrow: story(["one", "2"]) };
         let html = template.render("learn/quorums/", &page);
         for expected in [
@@ -154,6 +178,8 @@ mod tests {
             r#"content="R + W > N &amp; more""#,
             r#"<link rel="canonical" href="https://example.org/lab/learn/quorums/" />"#,
             r#"href="./../../a.wasm""#,
+            r#"<style>p{a:b}</style><link rel="deferred-styles" href="./../../a.css""#,
+            &policy_hash("p{a:b}"),
             r#"one</div><template data-beat="2">two</template><template data-beat="2">2</template>"#,
             "<p>1 &lt; 2</p>",
             // The policy has the script's hash.

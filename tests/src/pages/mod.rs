@@ -3,14 +3,16 @@
 //! The pages depend on effects and on measurements of the window, so they cannot be rendered on a
 //! server. Instead, a headless browser opens each path in the real application, and `record.js`
 //! keeps what it has drawn. The recorder begins at the start page and follows the links, so every
-//! recorded page can be reached from there. `html` then writes the files, and `search` has
-//! Pagefind index their text. `docs/design/loading.md` explains how a browser uses them.
+//! recorded page can be reached from there. `html` then writes the files with the rules that
+//! `styles` selects, and `search` has Pagefind index their text. `docs/design/loading.md` explains
+//! how a browser uses them.
 //!
 //! For example, the start page links to `learn/`, which links to `learn/lessons/quorums/`. That
 //! page links to each step of the lesson, whose beats all go into the step's one file.
 
 mod html;
 mod search;
+mod styles;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -83,7 +85,8 @@ pub fn record(options: &Options) -> Result<(), String> {
     // The application must already link to paths while it is being recorded.
     let index = dist.join("index.html");
     let unrecorded = paths::read(&index)?;
-    let template = html::Template::new(&unrecorded, public_url.as_deref())?;
+    let read_file = |url: &str| paths::read(&dist.join(url));
+    let template = html::Template::new(&unrecorded, read_file, public_url.as_deref())?;
     paths::write(&index, template.without_recording())?;
     let site = crawl(dist, only).and_then(|site| ensure_unique_titles(&site).map(|()| site));
     // A failure must leave a site that works without the pages.

@@ -10,6 +10,8 @@ const SETTLED_MS = 110;
 const MAX_CHANGING_MS = 1000;
 const TIMEOUT_MS = 50000;
 const DESCRIPTION_LENGTH = 200;
+/** Only a computed path is this long. An icon's has a compact notation, and needs all of its digits. */
+const LONG_PATH_LENGTH = 500;
 
 const WAITING_HINT = "The engine is still loading. This will respond once it has arrived.";
 /** The shell handles these controls itself. */
@@ -45,6 +47,13 @@ function copyValue(original, copy) {
 
 const styleOf = (element) => element.style.cssText.replace(/([:;,]) /g, "$1").replace(/;$/, "");
 
+/** A ring with a thousand tokens is mostly digits. A tenth of a pixel is precise enough for such a path. */
+function shortenPath(element) {
+  const outline = element.getAttribute("d");
+  if (!outline || outline.length < LONG_PATH_LENGTH) return;
+  element.setAttribute("d", outline.replace(/\d+\.\d+/g, (number) => Number(Number(number).toFixed(1))));
+}
+
 /** The application's markup as a still. No element is removed, because the takeover pairs them by their positions. */
 function still(path, linkedPaths) {
   const toRoot = "../".repeat(path.split("/").length - 1) || "./";
@@ -62,6 +71,7 @@ function still(path, linkedPaths) {
   const originals = app.querySelectorAll("*");
   copy.querySelectorAll("*").forEach((element, index) => {
     copyValue(originals[index], element);
+    shortenPath(element);
     const style = styleOf(element);
     element.removeAttribute("style");
     if (style) element.dataset.style = style;

@@ -16,10 +16,8 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::Result;
-use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::json;
-use sha2::{Digest, Sha256};
-use xtask::shell::{self, cargo, replace_once, root, short_hash};
+use xtask::shell::{self, cargo, policy_hash, replace_once, root, short_hash};
 use xtask::{editor, licenses, npm, quickjs};
 
 use super::data_files;
@@ -182,11 +180,11 @@ fn inline_hashes(html: &str, tag: &str) -> String {
     let (open, close) = (format!("<{tag}"), format!("</{tag}>"));
     let mut hashes = String::new();
     // Each chunk ends with the content of one element.
-    for chunk in html.split(&close) {
+    for chunk in html.split_inclusive(&close).filter_map(|chunk| chunk.strip_suffix(&close)) {
         let Some((_, element)) = chunk.split_once(&open) else { continue };
         let Some((_attributes, content)) = element.split_once('>') else { continue };
         if !content.is_empty() {
-            hashes += &format!(" 'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(content)));
+            hashes += &format!(" {}", policy_hash(content));
         }
     }
     hashes
