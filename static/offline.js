@@ -113,6 +113,8 @@ onfetch = (event) => {
   const { pathname } = new URL(request.url);
   if (request.method !== "GET" || !request.url.startsWith(registration.scope)) return;
   const isPage = /\/(index\.html)?$/.test(pathname);
-  if (request.mode === "navigate" && isPage) event.respondWith(networkFirst(request));
-  else if (OWN_URLS.has(request.url) || request.mode !== "navigate") event.respondWith(cacheFirst(event));
+  const isNavigation = request.mode === "navigate";
+  // A script's request for a page's recording goes to the network, since a cache may have that of an older build.
+  if (isPage && isNavigation) event.respondWith(networkFirst(request));
+  else if (!isPage && (OWN_URLS.has(request.url) || !isNavigation)) event.respondWith(cacheFirst(event));
 };

@@ -6,6 +6,8 @@ import { button, root, setProgress, setStatus } from "./site.js";
 
 /** Files are saved once no request has completed for this long. */
 const SAVE_DELAY_MS = 500;
+/** A worker that has failed to install never answers, and neither does that of version 1.0. */
+const WORKER_TIMEOUT_MS = 60000;
 const PARALLEL_DOWNLOADS = 6;
 
 let download = null;
@@ -43,11 +45,16 @@ export async function keepUsedFiles() {
   }).observe({ type: "resource", buffered: true });
 }
 
+/** Settles as `answer` does, unless the signal aborts first. */
+function untilAborted(answer, signal) {
+  return Promise.race([answer, new Promise((_, reject) => signal.addEventListener("abort", () => reject(signal.reason)))]);
+}
+
 /** The page makes the requests, because browsers stop a service worker that is busy for minutes. */
 async function saveSite(signal) {
   if (!navigator.serviceWorker) throw new Error("this browser does not allow it here");
   await navigator.serviceWorker.register(new URL("offline.js", root));
-  const { missing } = await ask({ save: [] });
+  const { missing } = await untilAborted(ask({ save: [] }), AbortSignal.any([signal, AbortSignal.timeout(WORKER_TIMEOUT_MS)]));
   const totalBytes = missing.reduce((sum, file) => sum + file.bytes, 0);
   let savedBytes = 0;
   const fetchRemaining = async () => {
@@ -59,7 +66,7 @@ async function saveSite(signal) {
   };
   await Promise.all(Array.from({ length: PARALLEL_DOWNLOADS }, fetchRemaining));
   // The worker fetches whatever it has not seen, which is everything if a forced reload has bypassed it.
-  await ask({ saveAll: true });
+  await untilAborted(ask({ saveAll: true }), signal);
 }
 
 async function onSavePressed() {

@@ -28,10 +28,14 @@ const MAX_WAIT_MS = 250;
 
 /** A link of version 1.0 to a page that now has a path: the route, a beat and the parameters. */
 const OLD_LINK = /^#(gallery=[\w-]+|learn[\w/-]*?|examples|new|advisor|planner)(?:\/(\d+))?(?:&(.*))?$/;
-/** The fragments for which a recording is right: nothing, a beat, or a moment and a view of a run. */
+/** The fragments that a recording may stand in for. It has every beat, but only the first moment and view of a run. */
 const RECORDED_FRAGMENT = /^#?(\d*|((at|sel|view)=[^&]*&?)+)$/;
 
 let recording = readRecording(document);
+/** The requests for other pages' recordings, by path. */
+const requests = new Map();
+/** Set while the reader moves to another beat of the same story. */
+let isTurningBeat = false;
 let isCovering = true;
 let nextCheck;
 
@@ -48,19 +52,23 @@ function readRecording(source) {
   };
 }
 
-/** Returns null if the path has no recording, or if it cannot be fetched. */
-async function fetchRecording(pathname) {
-  if (recording?.url.pathname === pathname) return recording;
-  try {
-    const text = await (await fetch(pathname)).text();
-    // Parsing another page's `style` element would violate this page's Content-Security-Policy.
-    const [styleElement, rules] = text.match(/<style>(.*?)<\/style>/s);
-    const found = readRecording(new DOMParser().parseFromString(text.replace(styleElement, ""), "text/html"));
-    // Some hosts answer an unknown path with the start page.
-    return found?.url.pathname === pathname ? { ...found, rules } : null;
-  } catch {
-    return null;
+async function requestRecording(pathname) {
+  const text = await (await fetch(pathname)).text();
+  // Parsing another page's `style` element would violate this page's Content-Security-Policy.
+  const [styleElement, rules] = text.match(/<style>(.*?)<\/style>/s) ?? [];
+  const found = rules && readRecording(new DOMParser().parseFromString(text.replace(styleElement, ""), "text/html"));
+  // Some hosts answer an unknown path with the start page.
+  return found && found.url.pathname === pathname ? { ...found, rules } : null;
+}
+
+/** Resolves to null if the path has no recording, and fails if there is no connection. */
+function fetchRecording(pathname) {
+  if (recording?.url.pathname === pathname) return Promise.resolve(recording);
+  if (!requests.has(pathname)) {
+    requests.set(pathname, requestRecording(pathname));
+    requests.get(pathname).catch(() => requests.delete(pathname));
   }
+  return requests.get(pathname);
 }
 
 /** The address at which the current page has been recorded, or null if the recording would show something else. */
@@ -92,6 +100,7 @@ function showStill() {
   const focusedRole = shell.contains(document.activeElement) && document.activeElement.dataset.role;
   // The markup is part of the build. The Content-Security-Policy blocks `style` attributes, but not the object model.
   shell.innerHTML = still.markup;
+  shell.dataset.ready = "";
   // A narrow still leaves out the long lists that it has in common with the wide one.
   shell.querySelectorAll("[data-shared]").forEach((list, index) => (list.innerHTML ||= recording.sharedLists[index]));
   for (const styled of shell.querySelectorAll("[data-style]")) styled.style.cssText = styled.dataset.style;
@@ -99,6 +108,9 @@ function showStill() {
     link.setAttribute("href", new URL(link.getAttribute("href"), recording.url));
   }
   if (focusedRole) shell.querySelector(`[data-role="${focusedRole}"]`)?.focus({ preventScroll: true });
+  // Continue must not have to wait behind the engine's download.
+  const next = storyLink("next");
+  if (next) fetchRecording(next.pathname).catch(() => {});
 }
 
 /** Covers the application with the recording of the current address, if there is one and the reader would have to wait. */
@@ -107,27 +119,35 @@ export async function showRecording() {
   const isWanted = () => location.href === href && (isCovering || app.querySelector("[data-role=download]"));
   const address = recordedAddress();
   const isSamePage = isCovering && recording && recording.url.pathname === address?.pathname;
+  const [isNarrated, keepsPlace] = [isTurningBeat, isSamePage || isTurningBeat];
   if (!isSamePage) {
-    // The first page of a visit must not flash by. After a click, the previous page stays until the next has arrived.
-    if (!address || address.pathname !== location.pathname) shell.replaceChildren();
+    // The HTML of another page must not flash by. After a click, the previous page stays until the next has arrived.
+    if (!address || !("ready" in shell.dataset)) shell.replaceChildren();
     if (!isCovering) await new Promise((resolve) => setTimeout(resolve, MAX_WAIT_MS));
-    const found = address && isWanted() ? await fetchRecording(address.pathname) : null;
+    let found;
+    try {
+      found = address && isWanted() ? await fetchRecording(address.pathname) : null;
+    } catch {
+      // The previous page remains readable. The engine's download has the same trouble, and reports it.
+      return isCovering && pointAtStatus();
+    }
     if (!isWanted()) return;
     if (!found) return shell.replaceChildren();
     recording = found;
-    if (found.rules) useRules(found.rules);
     document.title = found.title;
+    if (found.rules) useRules(found.rules);
   }
-  history.replaceState(null, "", address);
+  history.replaceState(history.state, "", address);
   showStill();
+  if (isNarrated) document.getElementById("shell-narration").textContent = shell.querySelector(".story-beat")?.textContent;
   if (!isCovering) {
     setCovering(true);
     setStatus(LOADING);
     takeOverWhenDrawn();
   }
-  if (!isSamePage) {
-    scrollTo(0, 0);
+  if (!keepsPlace) {
     shell.querySelector("h1[tabindex]")?.focus();
+    scrollTo(0, history.state?.scrollY ?? 0);
   }
 }
 
@@ -141,9 +161,16 @@ function counterpart(original) {
 
 /** Shows the application, with the scroll positions and the focus that the reader has left in the still. */
 function takeOver() {
+  // The reader has followed a link whose recording has not arrived, so the still is that of another page.
+  if (shell.hasChildNodes() && recording.url.pathname !== location.pathname) {
+    shell.replaceChildren();
+    scrollTo(0, 0);
+  }
   const scroll = { left: scrollX, top: scrollY, behavior: "instant" };
   const focused = shell.contains(document.activeElement) && counterpart(document.activeElement);
-  const pressed = [...shell.querySelectorAll("[data-waits=pressed]")].map(counterpart);
+  // A saved preference may already have done what the reader asked for, and the press would undo that.
+  const isAlike = (control) => ["ariaExpanded", "ariaPressed"].every((name) => control[name] === counterpart(control)?.[name]);
+  const pressed = [...shell.querySelectorAll("[data-waits=pressed]")].filter(isAlike).map(counterpart);
   for (const original of shell.querySelectorAll("*")) {
     const { localName, open, scrollLeft, scrollTop } = original;
     if (localName === "details") counterpart(original)?.toggleAttribute("open", open);
@@ -183,17 +210,26 @@ export function takeOverWhenDrawn() {
 
 /** Goes to an address of this site without loading another document. */
 function navigate(url, isSameEntry = url.href === location.href) {
+  // Back restores this position. The browser would try to do so before the recording is there.
+  if (isCovering) history.replaceState({ scrollY }, "");
   history[isSameEntry ? "replaceState" : "pushState"](null, "", url);
   dispatchEvent(new PopStateEvent("popstate"));
 }
 
-/** Follows a story's `data-next` or `data-previous`. As in the application, beats share one history entry. */
-function stepStory(direction) {
+/** The address in the `data-next` or `data-previous` of the still's story, if there is one. */
+function storyLink(direction) {
   const target = shell.querySelector(".story-controls")?.dataset[direction];
-  if (!target) return;
-  const url = new URL(target, recording.url);
-  navigate(url, url.pathname === location.pathname);
-  document.getElementById("shell-narration").textContent = shell.querySelector(".story-beat")?.textContent;
+  return target ? new URL(target, recording.url) : null;
+}
+
+/** As in the application, the beats of a story share one history entry. */
+function stepStory(direction) {
+  const url = storyLink(direction);
+  if (!url) return;
+  // A lesson's own path shows the first beat of its first step, whose other beats are at the step's path.
+  isTurningBeat = url.pathname === location.pathname || (direction === "next" && url.hash !== "");
+  navigate(url, isTurningBeat);
+  isTurningBeat = false;
 }
 
 addEventListener("popstate", showRecording);

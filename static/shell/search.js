@@ -6,6 +6,20 @@ import { button, element, engine, root } from "./site.js";
 const RESULTS_PER_PAGE = 8;
 /** Pagefind wants every word of a query to match, but people type questions. */
 const STOP_WORDS = /\b(a|an|and|are|do|does|happens|how|i|is|it|many|much|my|or|should|the|versus|vs|what|when|which|why)\b/gi;
+/** The course spells out these abbreviations, and has other words for the rest. */
+const JARGON = new Map([
+  ["2pc", "two-phase commit"],
+  ["2pl", "two-phase locking"],
+  ["btree", "B-tree"],
+  ["cdc", "change feed"],
+  ["gsi", "global index"],
+  ["hotspot", "hot spot"],
+  ["lww", "last write wins"],
+  ["netsplit", "network partition"],
+  ["occ", "optimistic"],
+  ["ssi", "serializable"],
+  ["wal", "write-ahead log"],
+]);
 
 const dialog = document.getElementById("search");
 const field = dialog.querySelector("input");
@@ -30,12 +44,21 @@ function loadPagefind() {
   });
 }
 
+/** The pages that have the words as a phrase come first, or "write skew" would find writes under clock skew. */
+async function search(terms, options) {
+  const pagefind = await loadPagefind();
+  const { results } = await pagefind.search(terms, options);
+  const withPhrase = terms.includes(" ") ? (await pagefind.search(`"${terms}"`, options)).results : [];
+  const phraseIds = new Set(withPhrase.map((result) => result.id));
+  return results.toSorted((one, other) => phraseIds.has(other.id) - phraseIds.has(one.id));
+}
+
 /** The matching pages, best first. A term's definition and its examples have it in their titles, and would bury its lesson. */
 async function find(query) {
-  const pagefind = await loadPagefind();
-  const terms = query.replace(STOP_WORDS, "").trim() || query;
-  const { results } = await pagefind.search(terms);
-  const [bestLesson] = (await pagefind.search(terms, { filters: { kind: "Lesson" } })).results;
+  const words = (query.replace(STOP_WORDS, "").trim() || query).split(/\s+/);
+  const terms = words.map((word) => JARGON.get(word.toLowerCase()) ?? word).join(" ");
+  const results = await search(terms);
+  const [bestLesson] = await search(terms, { filters: { kind: "Lesson" } });
   const position = results.findIndex((result) => result.id === bestLesson?.id);
   if (position > 1) results.splice(1, 0, ...results.splice(position, 1));
   return results;

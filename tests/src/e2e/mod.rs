@@ -142,6 +142,7 @@ const OTHER_FLOWS: &[Flow] = flows![
     parts::link_opens_offline_afterwards,
     pages::takeover_keeps_the_readers_place,
     pages::takeover_moves_nothing_and_passes_axe_audit,
+    pages::reader_keeps_the_text_and_the_place_without_a_connection,
     pages::remembers_a_click_while_loading,
     pages::search_finds_lessons_and_every_kind_of_page,
     pages::unknown_address_leads_back_to_the_site,

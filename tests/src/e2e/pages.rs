@@ -24,6 +24,7 @@ const EXERCISE: &str = "learn/build/hash-ring/";
 
 const CONTINUE: &str = "#shell [data-role=continue]";
 const MAX_CONTENT_BYTES: usize = 115_000;
+const MAX_MEGABYTES_AFTER_LIVE: f64 = 1.0;
 
 /// The megabytes that optimizing the engine for speed adds to a page, without and with SQL. See
 /// "Size or speed" in `docs/benchmarks.md`.
@@ -111,8 +112,10 @@ pub(super) fn takeover_keeps_the_readers_place(ctx: &mut TestContext<'_>) -> Res
     let _server = serve(ctx)?;
     // The window is too low for the story, so that the page scrolls.
     ctx.window.resize(1000, 480)?;
-    ctx.open_with_fault("stalled", "_bg.wasm", STORY)?;
+    // The first Continue leaves the lesson's own path for that of its first step.
+    ctx.open_with_fault("stalled", "_bg.wasm", LESSON)?;
     ctx.window.click(CONTINUE)?;
+    ctx.window.find("#shell .story[data-beat='2']")?;
     ctx.window.key("ArrowRight")?;
     ctx.window.find("#shell .story[data-beat='3']")?;
     let place = "return [scrollY, document.activeElement.dataset.role,
@@ -126,6 +129,26 @@ pub(super) fn takeover_keeps_the_readers_place(ctx: &mut TestContext<'_>) -> Res
     ensure(before == after, format!("the reader was at {before}, and is now at {after}"))?;
     ctx.window.key("Enter")?;
     wait_for_address(ctx, "/#4")
+}
+
+pub(super) fn reader_keeps_the_text_and_the_place_without_a_connection(
+    ctx: &mut TestContext<'_>,
+) -> Result<(), String> {
+    let _server = serve(ctx)?;
+    let window = ctx.window;
+    ctx.open_with_fault("missing", "wasm", "")?;
+    let follow_link = "scrollTo(0, 200); document.querySelector(arguments[0]).click()";
+    window.run(follow_link, &[format!("#shell a[href$='{EXAMPLE}']").into()])?;
+    window.wait_until("document.querySelector('#shell .lab') && scrollY === 0")?;
+    window.back()?;
+    window.wait_until("document.querySelector('#shell .hero') && scrollY === 200")?;
+
+    window.run_async("await fetch(arguments[0])", &[ctx.host_url(GO_OFFLINE).into()])?;
+    let has_noticed = window
+        .click("#shell .site-nav a[href$='advisor/']")
+        .and_then(|()| window.find(".shell-load.is-awaited"));
+    window.run_async("await fetch(arguments[0])", &[ctx.host_url(GO_ONLINE).into()])?;
+    has_noticed.and_then(|_| window.find("#shell .hero")).map(drop)
 }
 
 pub(super) fn remembers_a_click_while_loading(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -198,9 +221,18 @@ pub(super) fn search_finds_lessons_and_every_kind_of_page(
         field.value = arguments[0];
         await field.oninput();
         return [...document.querySelectorAll('#search a')].slice(0, 3).map(link => link.href)";
-    for (query, expected) in
-        [("write skew", "lessons/"), ("virtual nodes", "lessons/"), ("split brain", "lessons/")]
-    {
+    for (query, expected) in [
+        // A lesson on clock skew has both words too.
+        ("write skew", "lessons/isolation-levels/"),
+        ("virtual nodes", "lessons/virtual-nodes/"),
+        ("split brain", "lessons/asynchronous-replication/"),
+        ("2PC", "lessons/two-phase-commit/"),
+        ("hash ring", "build/hash-ring/"),
+        ("rack-aware placement", "examples/racks/"),
+        ("What is a good shard key?", "interview/shard-keys/"),
+        ("paxos", "glossary/paxos/"),
+        ("tour of the planner", "tour/planner/"),
+    ] {
         let found = ctx.window.run_async(search, &[query.into()])?;
         ensure(found.to_string().contains(expected), format!("“{query}” finds {found}"))?;
     }
@@ -219,11 +251,14 @@ pub(super) fn unknown_address_leads_back_to_the_site(
 
 pub(super) fn path_opens_offline(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let _server = serve(ctx)?;
-    ctx.open(LESSON)?;
+    // The list of lessons has all of their texts, but a reload of one lesson asks for other files.
+    ctx.open("learn/")?;
     if !ctx.has_service_workers()? {
         return Ok(());
     }
     ctx.window.wait_until("document.documentElement.dataset.offline")?;
+    ctx.window.click(&format!("#app a[href*='{LESSON}']"))?;
+    ctx.window.find("#app:not([inert]) .story[data-beat]")?;
     ctx.window.run_async("await fetch(arguments[0])", &[ctx.host_url(GO_OFFLINE).into()])?;
     let reopened = ctx.reopen(&format!("{STORY}#2"));
     ctx.window.run_async("await fetch(arguments[0])", &[ctx.host_url(GO_ONLINE).into()])?;
@@ -267,19 +302,23 @@ pub(super) fn takeover_moves_nothing_and_passes_axe_audit(
     let source = json!({ "source": COMPARE_AT_TAKEOVER });
     let script = window.devtools("Page.addScriptToEvaluateOnNewDocument", &source)?;
     let mut problems = Vec::new();
-    for (size, path) in
-        [WIDE, NARROW].iter().flat_map(|size| paths.iter().map(move |path| (size, path)))
-    {
+    let cases = [WIDE, NARROW].iter().flat_map(|size| paths.iter().map(move |path| (size, path)));
+    for (size, path) in cases {
         window.set_viewport(*size)?;
         ctx.open_with_fault("missing", "wasm", path)?;
         window.run_async(&format!("await {ANIMATIONS_SETTLED}"), &[])?;
         let audit = accessibility::audit_both_themes(ctx);
         problems.extend(audit.err().map(|error| format!("`{path}` at {size:?}: {error}")));
-        ctx.open_as_new_visitor(path)?;
-        let differences = window.run("return differences", &[])?;
-        if differences != json!([]) {
-            problems.push(format!("`{path}` at {size:?} changes at the takeover: {differences}"));
+        for theme in ["light", "dark"] {
+            let media = json!({ "features": [{ "name": "prefers-color-scheme", "value": theme }] });
+            window.devtools("Emulation.setEmulatedMedia", &media)?;
+            ctx.open_as_new_visitor(path)?;
+            let differences = window.run("return differences", &[])?;
+            if differences != json!([]) {
+                problems.push(format!("`{path}`, {size:?}, {theme} changes: {differences}"));
+            }
         }
+        window.devtools("Emulation.setEmulatedMedia", &json!({}))?;
     }
     window.devtools("Page.removeScriptToEvaluateOnNewDocument", &script)?;
     window.devtools("Emulation.clearDeviceMetricsOverride", &json!({}))?;
@@ -308,14 +347,27 @@ pub(super) fn downloads_stay_within_their_limits(ctx: &mut TestContext<'_>) -> R
     let server = StaticServer::compressed(ctx.dist, Encoding::Gzip)?;
     ctx.address = server.address();
     let requested = "return performance.getEntries().filter(entry => entry.initiatorType).map(entry => entry.name)";
+    let saved = "const saved = await Promise.all((await caches.keys()).map(async name => (await caches.open(name)).keys()));
+        return saved.flat().map(request => request.url)";
+    let dist = ctx.dist;
+    let sizes_of = |urls: Value| {
+        let urls = urls.as_array().into_iter().flatten().filter_map(Value::as_str);
+        Vec::from_iter(urls.filter_map(|url| server.compressed_size(dist, url)))
+    };
+    let megabytes_of = |sizes: &[usize]| sizes.iter().sum::<usize>() as f64 / 1e6;
     for (path, max_megabytes, max_requests) in LIVE_LIMITS {
         ctx.open_as_new_visitor(path)?;
-        let urls = ctx.window.run(requested, &[])?;
-        let urls = urls.as_array().into_iter().flatten().filter_map(Value::as_str);
-        let sizes = Vec::from_iter(urls.filter_map(|url| server.compressed_size(ctx.dist, url)));
-        let (megabytes, requests) = (sizes.iter().sum::<usize>() as f64 / 1e6, sizes.len());
+        let sizes = sizes_of(ctx.window.run(requested, &[])?);
+        let (megabytes, requests) = (megabytes_of(&sizes), sizes.len());
         if !(1.0..=max_megabytes).contains(&megabytes) || requests > max_requests {
             problems.push(format!("`{path}` is live after {megabytes} MB in {requests} requests"));
+        }
+        if ctx.has_service_workers()? {
+            ctx.window.wait_until("document.documentElement.dataset.offline")?;
+            let total = megabytes_of(&sizes_of(ctx.window.run_async(saved, &[])?));
+            if total > megabytes + MAX_MEGABYTES_AFTER_LIVE {
+                problems.push(format!("`{path}` saves {total} MB, but uses {megabytes} MB"));
+            }
         }
     }
     ensure(problems.is_empty(), problems.join("\n"))

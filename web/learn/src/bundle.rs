@@ -26,13 +26,11 @@ thread_local! {
 }
 
 /// A library that can show the page at `path`, or else the next download that it needs.
+///
+/// The choice must depend on the path alone. The service worker keeps the files that a page has
+/// used, and a reload without a connection needs the same ones.
 pub(crate) fn library(path: &str) -> Result<&'static Library, Download> {
-    if files::get(WHOLE_COURSE).is_none()
-        && let Some(library) = partial_library(path)?
-    {
-        return Ok(library);
-    }
-    parse(&[WHOLE_COURSE])
+    partial_library(path)?.map_or_else(|| parse(&[WHOLE_COURSE]), Ok)
 }
 
 /// `None` if the page lists many documents, or if `path` may be the former name of a step.

@@ -10,7 +10,8 @@ use shardlab_course::{Document, Section, View, slug};
 
 use super::glossary::Glossary;
 
-/// The whole course. It is parsed once and never freed, so views can borrow from it for `'static`.
+/// The documents of the course, some of which may have only their introduction (see `bundle`). A
+/// library is never freed, so views can borrow from it for `'static`.
 pub(crate) struct Library {
     /// Each document, or its parse error, by ID. An invalid document does not affect the others.
     pub(crate) documents: BTreeMap<String, Result<Document, String>>,
