@@ -19,10 +19,16 @@ const app = document.getElementById("app");
 const shell = document.getElementById("shell");
 const narrowWindow = matchMedia("(max-width: 800px)");
 
-/** Views measure themselves after they have appeared, some of them on a timer of 100 ms. */
+/** Views measure themselves after they have appeared, some of them on a timer of 100 ms, and then draw again. */
 const SETTLING_MS = 130;
+/** A slow device may need several frames for that, however long they take. */
+const SETTLING_FRAMES = 4;
+/** A long example goes on filling its timeline, which is no reason to wait for more than about a second. */
+const MAX_CHANGING_FRAMES = 60;
 /** A view that computes for this long is shown anyway, since it has its own progress bar and Cancel button. */
-const MAX_COMPUTING_MS = 5000;
+const MAX_COMPUTING_MS = 30000;
+/** The limit is lower for a link to a later moment of a run, which the still does not show. */
+const MAX_SEEKING_MS = 5000;
 /** The running application is covered again if a link makes the reader wait for this long. */
 const MAX_WAIT_MS = 250;
 
@@ -177,6 +183,9 @@ function takeOver() {
     if (scrollLeft || scrollTop) counterpart(original)?.scrollTo(scrollLeft, scrollTop);
   }
   const hadStill = shell.hasChildNodes();
+  // The still has already shown the text that the application would now slide in.
+  const isFinite = (animation) => animation.effect.getComputedTiming().endTime < Infinity;
+  if (hadStill) for (const animation of app.getAnimations({ subtree: true }).filter(isFinite)) animation.finish();
   shell.replaceChildren();
   setStatus(null);
   setCovering(false);
@@ -187,12 +196,16 @@ function takeOver() {
 
 /** Watches the mounted application until it can take over, and meanwhile relays its failed downloads. */
 export function takeOverWhenDrawn() {
-  let lastPending = performance.now();
-  let lastDownload = lastPending;
+  let lastChange = performance.now();
+  let lastDownload = lastChange;
+  let [markup, framesSinceChange, framesSincePending] = ["", 0, 0];
   let reportedFailure = null;
   const check = () => {
     const now = performance.now();
-    if (app.querySelector("[data-pending]")) lastPending = now;
+    const isPending = app.querySelector("[data-pending]");
+    framesSincePending = isPending ? 0 : framesSincePending + 1;
+    framesSinceChange += 1;
+    if (isPending || markup !== app.innerHTML) [markup, lastChange, framesSinceChange] = [isPending ? "" : app.innerHTML, now, 0];
     if (app.querySelector("[data-role=download]")) lastDownload = now;
     const failure = app.querySelector("[data-role=download].failed");
     if (failure !== reportedFailure) {
@@ -200,8 +213,10 @@ export function takeOverWhenDrawn() {
       failure ? setStatus(failure.querySelector("p").textContent, retry) : setStatus(LOADING);
       reportedFailure = failure;
     }
-    const isDrawn = now - lastPending > SETTLING_MS || now - lastDownload > MAX_COMPUTING_MS;
-    if (isDrawn || !shell.hasChildNodes()) takeOver();
+    const hasSettled = now - lastChange > SETTLING_MS && framesSinceChange >= SETTLING_FRAMES;
+    const isDrawn = hasSettled || framesSincePending > MAX_CHANGING_FRAMES;
+    const isOverdue = now - lastDownload > (location.hash.includes("at=") ? MAX_SEEKING_MS : MAX_COMPUTING_MS);
+    if (isDrawn || isOverdue || !shell.hasChildNodes()) takeOver();
     else nextCheck = requestAnimationFrame(check);
   };
   cancelAnimationFrame(nextCheck);
@@ -264,5 +279,5 @@ document.addEventListener("keydown", (event) => {
   event.stopPropagation();
   const hasModifier = event.ctrlKey || event.metaKey || event.shiftKey || event.altKey;
   const direction = { ArrowLeft: "previous", ArrowRight: "next" }[event.key];
-  if (direction && !hasModifier && !event.target.matches("textarea, .prose-table")) stepStory(direction);
+  if (direction && !hasModifier && !event.target.matches("textarea, pre, .prose-table")) stepStory(direction);
 });

@@ -53,11 +53,19 @@ async function search(terms, options) {
   return results.toSorted((one, other) => phraseIds.has(other.id) - phraseIds.has(one.id));
 }
 
+/** Pagefind shortens an unknown word until something matches, even if that is only a variable named “x”. */
+async function isFarFetched(result, words) {
+  const { excerpt } = await result.data();
+  const matches = [...excerpt.matchAll(/<mark>\W*(\w*)/g)].map((match) => match[1]);
+  return matches.length > 0 && matches.every((match) => words.every((word) => word.length > 2 * match.length));
+}
+
 /** The matching pages, best first. A term's definition and its examples have it in their titles, and would bury its lesson. */
 async function find(query) {
   const words = (query.replace(STOP_WORDS, "").trim() || query).split(/\s+/);
   const terms = words.map((word) => JARGON.get(word.toLowerCase()) ?? word).join(" ");
   const results = await search(terms);
+  if (results.length === 0 || (await isFarFetched(results[0], terms.split(/\W+/)))) return [];
   const [bestLesson] = await search(terms, { filters: { kind: "Lesson" } });
   const position = results.findIndex((result) => result.id === bestLesson?.id);
   if (position > 1) results.splice(1, 0, ...results.splice(position, 1));

@@ -64,7 +64,8 @@ pub(super) fn exports_logs(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // ("Five agree") and the legend that explains the cells.
     // A parsed document inherits the page's Content-Security-Policy, which would report its styles.
     let script =
-        "const markup = (await window.lastBlob.text()).replaceAll(' style=', ' data-style=');
+        "const markup = (await window.lastBlob.text()).replaceAll(' style=', ' data-style=')
+            .replace(/<style.*?<.style>/s, '');
         const picture = new DOMParser().parseFromString(markup, 'image/svg+xml');
         const cellCount = root => root.querySelectorAll('.board-cells > [role=button]').length;
         const text = picture.documentElement.textContent;

@@ -78,8 +78,11 @@ function still(path, linkedPaths) {
     // The style sheet finds these elements by their `style` attribute, which a reader without scripts lacks.
     if (style.includes("--hue")) element.classList.add("hued");
     if (!element.getAttribute("class")) element.removeAttribute("class");
-    // A skip link has a handler in place of a target.
-    if (element.matches("a.skip")) element.removeAttribute("href");
+    // A skip link has a handler in place of a target, and so does nothing in a still.
+    if (element.matches("a.skip")) {
+      element.removeAttribute("href");
+      element.hidden = true;
+    }
     for (const name of element.matches("a") ? ["href"] : ["data-next", "data-previous"]) {
       if (element.hasAttribute(name)) element.setAttribute(name, relativeLink(element.getAttribute(name)));
     }

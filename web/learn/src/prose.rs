@@ -41,7 +41,7 @@ pub(crate) fn javascript(code: &str) -> AnyView {
         None => text.to_owned().into_any(),
     };
     let tokens = javascript::tokenize(code).into_iter().map(token).collect_view();
-    view! { <pre class="learn-code">{tokens}</pre> }.into_any()
+    view! { <pre class="learn-code" tabindex="0">{tokens}</pre> }.into_any()
 }
 
 /// Passes a link within the course through `href`, so that an embedded course stays embedded.
@@ -120,8 +120,12 @@ impl Prose {
                 </div>
             }
             .into_any(),
+            // A keyboard can scroll a wide block only if it can take the focus.
+            Node::Element("pre", children) => {
+                view! { <pre tabindex="0">{self.without_terms(children)}</pre> }.into_any()
+            }
             // Italics are mostly the titles of papers.
-            Node::Element(name @ ("code" | "pre" | "h2" | "h3" | "em"), children) => {
+            Node::Element(name @ ("code" | "h2" | "h3" | "em"), children) => {
                 custom(*name).child(self.without_terms(children)).into_any()
             }
             Node::Element("strong", children) => self.strong(children),
