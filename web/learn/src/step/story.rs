@@ -390,6 +390,6 @@ impl Story {
 fn target_uses_arrows(event: &KeyboardEvent) -> bool {
     let target = event.target().and_then(|target| target.dyn_into::<Element>().ok());
     target.is_some_and(|target| {
-        target.matches("input, textarea, select, .prose-table").unwrap_or(false)
+        target.matches("input, textarea, select, pre, .prose-table").unwrap_or(false)
     })
 }

@@ -5,9 +5,7 @@
 
 use std::cell::Cell;
 
-use cap::Cap;
 use leptos::prelude::*;
-use talc::wasm::{WasmDynamicTalc, new_wasm_dynamic_allocator};
 
 use super::Player;
 use super::session::{MemoryBudget, Session};
@@ -16,10 +14,9 @@ const MEGABYTE: usize = 1_000_000;
 /// A device with less memory than this gets the smaller budget.
 const LARGE_DEVICE_GIGABYTES: f64 = 4.0;
 
-/// Talc is faster than the standard library's allocator. `Cap` only counts, because an allocation
-/// refused at a hard limit would abort the page.
+/// Only counts, because an allocation refused at a hard limit would abort the page.
 #[global_allocator]
-static ALLOCATOR: Cap<WasmDynamicTalc> = Cap::new(new_wasm_dynamic_allocator(), usize::MAX);
+static ALLOCATOR: cap::Cap<std::alloc::System> = cap::Cap::new(std::alloc::System, usize::MAX);
 
 /// The bytes that are allocated and not yet freed.
 #[must_use]
