@@ -269,7 +269,7 @@ pub(super) fn path_opens_offline(ctx: &mut TestContext<'_>) -> Result<(), String
 /// whose counterparts in the application have another place, size or color.
 const COMPARE_AT_TAKEOVER: &str = "
     const describe = parent => [...parent.querySelectorAll('h1, p, a, button, svg, td, li')]
-        .filter(element => !element.closest('.skip, .visually-hidden'))
+        .filter(element => element.checkVisibility() && !element.closest('.skip, .visually-hidden'))
         .map(element => ({ box: element.getBoundingClientRect(), color: getComputedStyle(element).color, text: element.textContent.slice(0, 30) }))
         .filter(({ box }) => box.width > 0 && box.top < innerHeight);
     let still = [];

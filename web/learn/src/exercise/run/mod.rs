@@ -82,7 +82,9 @@ impl Runs {
     pub(super) fn new() -> Self {
         // Downloading the engine now makes the first run faster. That run reports any failure.
         let labs = use_labs();
-        spawn_local(async move { _ = labs.load_for(STARTER_DECLARATION).await });
+        shardlab_ui::shell::when_uncovered(move || {
+            spawn_local(async move { _ = labs.load_for(STARTER_DECLARATION).await });
+        });
         Self {
             choice: RwSignal::new(Choice::Test(0)),
             seed: RwSignal::new(1),
