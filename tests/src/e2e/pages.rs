@@ -23,6 +23,8 @@ const EXAMPLE: &str = "examples/raft-election/";
 const EXERCISE: &str = "learn/build/hash-ring/";
 
 const CONTINUE: &str = "#shell [data-role=continue]";
+/// WebKit's Back button skips a history entry that was left without a gesture, as by a test's script.
+const BACK_AFTER_SCRIPT: &str = "history.back()";
 const MAX_CONTENT_BYTES: usize = 115_000;
 const MAX_MEGABYTES_AFTER_LIVE: f64 = 1.0;
 
@@ -140,7 +142,7 @@ pub(super) fn reader_keeps_the_text_and_the_place_without_a_connection(
     let follow_link = "scrollTo(0, 200); document.querySelector(arguments[0]).click()";
     window.run(follow_link, &[format!("#shell a[href$='{EXAMPLE}']").into()])?;
     window.wait_until("document.querySelector('#shell .lab') && scrollY === 0")?;
-    window.back()?;
+    window.run(BACK_AFTER_SCRIPT, &[])?;
     window.wait_until("document.querySelector('#shell .hero') && scrollY === 200")?;
 
     window.run_async("await fetch(arguments[0])", &[ctx.host_url(GO_OFFLINE).into()])?;
@@ -184,7 +186,7 @@ pub(super) fn paths_survive_back_forward_and_reload(
     window.wait_until(&format!("location.href.includes('{EXAMPLE}#at=')"))?;
     super::lab::LabPage { ctx }.set_text("title A first election\nraft 5 nodes")?;
     window.wait_until(&format!("location.href.startsWith('{}#1.')", ctx.address))?;
-    window.back()?;
+    window.run(BACK_AFTER_SCRIPT, &[])?;
     window.wait_until(&format!("location.pathname.endsWith('{EXAMPLE}')"))?;
     super::lab::LabPage { ctx }.wait_for_scenario_text("summary")
 }
