@@ -1,7 +1,7 @@
 // Downloads and starts the wasm module, showing progress, and later fetches the module's separately loaded parts. Also
 // provides the error and crash screens, which must work without the module and preserve the user's scenario.
 
-import { button, element, engine, loadStyleSheet, root, setProgress, setStatus } from "./site.js";
+import { button, element, engine, loadStyleSheet, pointAtStatus, root, setProgress, setStatus } from "./site.js";
 
 export const LOADING = "Loading the engine";
 
@@ -65,8 +65,10 @@ async function offerRetry(sentence) {
   const retry = async () => {
     // Replace damaged copies in the HTTP cache, which a plain reload would reuse.
     const urls = [engine.dataset.module, engine.href];
-    await Promise.allSettled(urls.map((url) => fetch(url, { cache: "reload" })));
-    location.reload();
+    const answers = await Promise.allSettled(urls.map((url) => fetch(url, { cache: "reload" })));
+    // Without a connection, a reload would replace the text with the browser's error page.
+    if (answers.some((answer) => answer.status === "fulfilled")) location.reload();
+    else pointAtStatus();
   };
   const text = await linkedScenario();
   setStatus(sentence, button("Retry", retry), text && scenarioField(text));

@@ -62,8 +62,9 @@ async function isFarFetched(result, words) {
 
 /** The matching pages, best first. A term's definition and its examples have it in their titles, and would bury its lesson. */
 async function find(query) {
-  const words = (query.replace(STOP_WORDS, "").trim() || query).split(/\s+/);
-  const terms = words.map((word) => JARGON.get(word.toLowerCase()) ?? word).join(" ");
+  // Pagefind joins the halves of "split-brain", and would then miss "split brain".
+  const words = (query.replace(STOP_WORDS, "").trim() || query).split(/[\s-]+/);
+  const terms = words.map((word) => JARGON.get(word.toLowerCase()) ?? word).join(" ").trim();
   const results = await search(terms);
   if (results.length === 0 || (await isFarFetched(results[0], terms.split(/\W+/)))) return [];
   const [bestLesson] = await search(terms, { filters: { kind: "Lesson" } });
