@@ -1,7 +1,7 @@
 // Downloads and starts the wasm module, showing progress, and later fetches the module's separately loaded parts. Also
 // provides the error and crash screens, which must work without the module and preserve the user's scenario.
 
-import { button, element, engine, loadStyleSheet, pointAtStatus, root, setProgress, setStatus } from "./site.js";
+import { button, element, engine, loadStyleSheet, pointAtStatus, reportFailure, root, setProgress, setStatus } from "./site.js";
 
 export const LOADING = "Loading the engine";
 
@@ -61,7 +61,7 @@ function explain(error) {
 }
 
 /** Reports a failure or a stall, with a button to try again and with the text of a linked scenario. */
-async function offerRetry(sentence) {
+export async function offerRetry(sentence) {
   const retry = async () => {
     // Replace damaged copies in the HTTP cache, which a plain reload would reuse.
     const urls = [engine.dataset.module, engine.href];
@@ -71,7 +71,7 @@ async function offerRetry(sentence) {
     else pointAtStatus();
   };
   const text = await linkedScenario();
-  setStatus(sentence, button("Retry", retry), text && scenarioField(text));
+  reportFailure(sentence, retry, text && scenarioField(text));
 }
 
 /** Fetches a wasm file of a known size, and reports the length of each chunk that arrives. */

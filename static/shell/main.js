@@ -11,8 +11,9 @@ showRecording();
 requestAnimationFrame(() =>
   setTimeout(async () => {
     if (!(await loadEngine())) return;
+    // The service worker must not compete with the downloads that the reader is waiting for. It is optional, since
+    // insecure origins and some private windows have none.
+    addEventListener("shardlab-cover", () => keepUsedFiles().catch(() => {}), { once: true });
     takeOverWhenDrawn();
-    // Offline use is optional: insecure origins and some private windows have no service workers.
-    keepUsedFiles().catch(() => {});
   }),
 );

@@ -11,8 +11,8 @@
 // Invariant: the address is the only state that the stills and the application share. Every navigation changes it and
 // fires `popstate`, to which both listen.
 
-import { LOADING } from "./engine.js";
-import { button, engine, pointAtStatus, root, setProgress, setStatus, useRules } from "./site.js";
+import { LOADING, offerRetry } from "./engine.js";
+import { engine, pointAtStatus, reportFailure, root, setProgress, setStatus, useRules } from "./site.js";
 
 const html = document.documentElement;
 const app = document.getElementById("app");
@@ -121,9 +121,11 @@ function showStill() {
 
 /** Covers the application with the recording of the current address, if there is one and the reader would have to wait. */
 export async function showRecording() {
+  const address = recordedAddress();
+  // An old link moves to its path even if the running application needs no recording for it.
+  if (address && !isCovering) history.replaceState(history.state, "", address);
   const { href } = location;
   const isWanted = () => location.href === href && (isCovering || app.querySelector("[data-role=download]"));
-  const address = recordedAddress();
   const isSamePage = isCovering && recording && recording.url.pathname === address?.pathname;
   const [isNarrated, keepsPlace] = [isTurningBeat, isSamePage || isTurningBeat];
   if (!isSamePage) {
@@ -134,7 +136,8 @@ export async function showRecording() {
     try {
       found = address && isWanted() ? await fetchRecording(address.pathname) : null;
     } catch {
-      // The previous page remains readable. The engine's download has the same trouble, and reports it.
+      // The previous page remains readable. The running application reports its own failed downloads.
+      if (isCovering && shell.hasChildNodes()) await offerRetry("That page could not be downloaded, so this is still the previous one.");
       return isCovering && pointAtStatus();
     }
     if (!isWanted()) return;
@@ -145,6 +148,10 @@ export async function showRecording() {
   }
   history.replaceState(history.state, "", address);
   showStill();
+  // A lesson's own path has only the first beat of its first step. Continue leads to the path that has the others.
+  const next = storyLink("next");
+  const lacksBeat = /^#([2-9]|\d\d+)$/.test(address.hash) && next?.hash && next.pathname !== address.pathname;
+  if (lacksBeat) return navigate(new URL(address.hash, next), true);
   if (isNarrated) document.getElementById("shell-narration").textContent = shell.querySelector(".story-beat")?.textContent;
   if (!isCovering) {
     setCovering(true);
@@ -188,6 +195,7 @@ function takeOver() {
   if (hadStill) for (const animation of app.getAnimations({ subtree: true }).filter(isFinite)) animation.finish();
   shell.replaceChildren();
   setStatus(null);
+  performance.mark("takeover");
   setCovering(false);
   if (hadStill) scrollTo(scroll);
   if (focused) focused.focus({ preventScroll: true });
@@ -209,8 +217,8 @@ export function takeOverWhenDrawn() {
     if (app.querySelector("[data-role=download]")) lastDownload = now;
     const failure = app.querySelector("[data-role=download].failed");
     if (failure !== reportedFailure) {
-      const retry = button("Retry", () => failure.querySelector("button").click());
-      failure ? setStatus(failure.querySelector("p").textContent, retry) : setStatus(LOADING);
+      const retry = () => failure.querySelector("button").click();
+      failure ? reportFailure(failure.querySelector("p").textContent, retry) : setStatus(LOADING);
       reportedFailure = failure;
     }
     const hasSettled = now - lastChange > SETTLING_MS && framesSinceChange >= SETTLING_FRAMES;

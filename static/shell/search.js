@@ -126,6 +126,12 @@ function open() {
 
 field.oninput = () => (shown = update());
 
+// The control that had the focus is gone if the application has taken over in the meantime.
+dialog.onclose = () => {
+  const hasLostFocus = document.activeElement === document.body || dialog.contains(document.activeElement);
+  if (hasLostFocus) document.querySelector("#app:not([inert]) [data-role=search]")?.focus({ preventScroll: true });
+};
+
 dialog.onclick = ({ target }) => {
   // The backdrop counts as the dialog itself.
   if (target === dialog || target.closest("a, [data-role=close-search]")) dialog.close();

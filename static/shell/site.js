@@ -15,6 +15,13 @@ for (const link of document.querySelectorAll("link")) {
 for (const name of ["module", "worker", "files"]) engine.dataset[name] = new URL(engine.dataset[name], root);
 engine.dataset.root = root.pathname;
 
+// A browser's Share button prefers the canonical link to the address, so the link must not outlive its page.
+const { pathname } = location;
+globalThis.navigation?.addEventListener("currententrychange", () => {
+  if (location.pathname === pathname) return;
+  for (const tag of document.querySelectorAll("[rel=canonical], meta[name=description], meta[property]")) tag.remove();
+});
+
 export function element(tag, properties, ...children) {
   const node = Object.assign(document.createElement(tag), properties);
   node.append(...children);
@@ -60,8 +67,16 @@ export function setStatus(sentence, ...controls) {
   statusControls.replaceChildren(...controls);
 }
 
+/** The report lies on top of the page, so a reader can put it away until a control needs the engine. */
+export function reportFailure(sentence, retry, details = "") {
+  const hide = button("Hide", () => (statusBox.hidden = true));
+  hide.hidden = !document.getElementById("shell").hasChildNodes();
+  setStatus(sentence, button("Retry", retry), hide, details);
+}
+
 /** A mere progress report is only a thin bar, until this spells it out and draws the eye to it. */
 export function pointAtStatus() {
+  statusBox.hidden = false;
   statusBox.classList.add("is-awaited");
   statusBox.animate([{ boxShadow: "0 0 0 6px var(--waiting)" }, {}], 900);
 }

@@ -174,7 +174,8 @@ pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
     window.wait_until("!window.isOld && document.querySelector('#app .hero [data-live]')")?;
     let size = "return (await wasmBindings.default()).memory.buffer.byteLength";
     let bytes = window.run_async(size, &[])?.as_u64().unwrap_or(u64::MAX);
-    ensure(bytes < 64 << 20, format!("the start page holds {bytes} bytes"))
+    // The start page's own cluster, with three replicas of 20,000 rows, takes about 70 MB.
+    ensure(bytes < 96 << 20, format!("the start page holds {bytes} bytes"))
 }
 
 /// Fails if the CSP has blocked an inline style since the console was last read. A blocked style

@@ -107,7 +107,10 @@ pub(super) fn lesson_is_readable_without_the_engine(
     ctx.window.find("#shell [data-role=check][data-waits][title*=loading]")?;
     ctx.window.click("#shell [data-role=back]")?;
     ctx.window.find("#shell .story")?;
-    ensure(Some(&text_of(ctx, "#shell .story-beat")?) == sentences.last(), "Back skips a beat")
+    ensure(Some(&text_of(ctx, "#shell .story-beat")?) == sentences.last(), "Back skips a beat")?;
+    // The lesson's own path stands for its first step, with any of its beats.
+    ctx.open_with_fault("missing", "wasm", &format!("{LESSON}#2"))?;
+    ctx.window.find("#shell .story[data-beat='2']").map(drop)
 }
 
 pub(super) fn takeover_keeps_the_readers_place(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -148,9 +151,13 @@ pub(super) fn reader_keeps_the_text_and_the_place_without_a_connection(
     window.run_async("await fetch(arguments[0])", &[ctx.host_url(GO_OFFLINE).into()])?;
     let has_noticed = window
         .click("#shell .site-nav a[href$='advisor/']")
-        .and_then(|()| window.find(".shell-load.is-awaited"));
+        .and_then(|()| ctx.wait_for_status("still the previous one"))
+        // Retry must not replace the text with the browser's error page.
+        .and_then(|()| window.click(".shell-load button"))
+        .and_then(|()| window.click(".shell-load button + button"))
+        .and_then(|()| window.wait_until("document.querySelector('#shell .hero')"));
     window.run_async("await fetch(arguments[0])", &[ctx.host_url(GO_ONLINE).into()])?;
-    has_noticed.and_then(|_| window.find("#shell .hero")).map(drop)
+    has_noticed.and_then(|()| window.find("#shell .hero")).map(drop)
 }
 
 pub(super) fn remembers_a_click_while_loading(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -348,7 +355,9 @@ pub(super) fn downloads_stay_within_their_limits(ctx: &mut TestContext<'_>) -> R
     }
     let server = StaticServer::compressed(ctx.dist, Encoding::Gzip)?;
     ctx.address = server.address();
-    let requested = "return performance.getEntries().filter(entry => entry.initiatorType).map(entry => entry.name)";
+    let requested = "const [takeover] = performance.getEntriesByName('takeover');
+        const isEarlier = entry => entry.initiatorType && entry.startTime < takeover.startTime;
+        return performance.getEntries().filter(isEarlier).map(entry => entry.name)";
     let saved = "const saved = await Promise.all((await caches.keys()).map(async name => (await caches.open(name)).keys()));
         return saved.flat().map(request => request.url)";
     let dist = ctx.dist;

@@ -33,12 +33,14 @@ use crate::prose::{Prose, inline};
 use crate::store;
 use run::Run;
 
+const RECAP_TITLE: &str = "Recap";
+
 /// Shows a step once its labs have loaded. `beat_number` counts from one, and matters only if the
 /// step has beats.
 pub(crate) fn page(step: Step, beat_number: usize) -> AnyView {
-    // A lesson loads the labs of all its steps, so that the reader waits only once. Its recap shows
-    // their pictures too.
-    let steps = if step.is_sequential() { step.siblings().collect() } else { vec![step] };
+    // A recap shows the pictures of the other steps.
+    let steps =
+        if step.section().title == RECAP_TITLE { step.siblings().collect() } else { vec![step] };
     let scenarios = Vec::from_iter(steps.iter().flat_map(|step| step.section().scenarios()));
     let labs = use_labs();
     after_downloads(
@@ -94,7 +96,7 @@ fn mark_as_read(step: Step) {
 fn article(step: Step, run: Option<Run>) -> AnyView {
     let section = step.section();
     let is_interview = step.id.starts_with("interview/");
-    let is_recap = section.title == "Recap";
+    let is_recap = section.title == RECAP_TITLE;
     let is_held = RwSignal::new(is_interview);
     Effect::new(move || {
         if !is_held.get() && !shell::is_covered() {

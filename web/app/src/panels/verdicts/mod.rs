@@ -55,9 +55,10 @@ pub fn outcome_style(outcome: Outcome) -> OutcomeStyle {
 #[must_use]
 pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
     let is_hidden = verdict.at.zip(hidden_from).is_some_and(|(decided, from)| decided >= from);
-    if !is_hidden {
-        return verdict;
-    }
+    if is_hidden { decided_later(verdict) } else { verdict }
+}
+
+fn decided_later(verdict: Verdict) -> Verdict {
     Verdict {
         holds: None,
         measured: String::new(),
@@ -123,8 +124,13 @@ struct ListedFinding {
 }
 
 fn listed_findings(session: &Session) -> Vec<ListedFinding> {
+    let is_simulating = !session.is_endless() && !session.is_complete();
     let mut listed = Vec::new();
-    for (index, finding) in findings(session).into_iter().enumerate() {
+    for (index, mut finding) in findings(session).into_iter().enumerate() {
+        // A row must look the same whether its verdict is masked or has yet to be computed.
+        if is_simulating && finding.verdict.is_undecided() {
+            finding.verdict = decided_later(finding.verdict);
+        }
         let untested_note = untested_notice(&session.untested_conjuncts(index));
         listed.push(ListedFinding { finding, untested_note });
     }
