@@ -12,7 +12,8 @@ use clap_complete::Shell;
 use include_dir::{Dir, include_dir};
 use shardlab_advisor_cli::{advise, verify};
 use shardlab_cli::placement::{compare, rebalance};
-use shardlab_cli::scenario::{interleavings, keywords, link, run};
+use shardlab_cli::scenario::compare::CompareArgs;
+use shardlab_cli::scenario::{self, interleavings, keywords, link, run};
 use shardlab_cli::sql::workload;
 use shardlab_cli::{check, course, exercise, maelstrom, plan, sql, sweep};
 use shardlab_conformance::command::ConformanceCommand;
@@ -35,6 +36,10 @@ enum Command {
     ///
     /// Exits with 1 if an expectation does not hold.
     Run(run::RunArgs),
+    /// Run a what-if: the same requests and faults, with and without a change.
+    ///
+    /// `run` runs only the changed side of such a scenario.
+    Compare(CompareArgs),
     /// Search the keyword reference of the scenario language.
     ///
     /// Exits with 1 if nothing matches.
@@ -133,6 +138,7 @@ fn execute(command: Command) -> Result<ExitCode, Box<dyn Error>> {
         Command::Keywords { terms } => keywords::print_keywords(&terms),
         Command::Merge { files, json } => sweep::merge::merge(&files, json)?,
         Command::Run(args) => run::run(&args)?,
+        Command::Compare(args) => scenario::compare::compare(&args)?,
         Command::Link(args) => link::link(&args)?,
         Command::Place(args) => compare::place(&args)?,
         Command::Advise(args) => advise::advise(&args).map_err(|error| error as Box<dyn Error>)?,

@@ -162,9 +162,10 @@ fn main() {
 
 #[test]
 fn no_count_has_grown_by_a_tenth() {
-    // Lower these after an improvement.
+    // Lower these after an improvement. Another seed draws other shapes of statements, and so has
+    // between 0.16 and 0.24 plans.
     let recorded =
-        Counts { transactions: 1_965.0, plans: 0.155, events: 171.8, allocations: 1_190.0 };
+        Counts { transactions: 1_988.0, plans: 0.200, events: 172.5, allocations: 1_190.0 };
     let counts = per_transaction();
     assert!(counts.plans < 1.1 * recorded.plans, "{counts:?}");
     assert!(counts.events < 1.1 * recorded.events, "{counts:?}");

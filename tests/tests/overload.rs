@@ -54,7 +54,7 @@ fn clusters() -> Vec<Cluster> {
     let replicated_database = "database like locking, 3 replicas, 500 rows = 10, 500 clients add";
     let engine = "engine lsm levelled, 10000 keys, 64 workers, reads 50%\ndisk sync 4ms, single";
     vec![
-        key_value("raft 3 nodes", "2ms", 45),
+        key_value("raft 3 nodes", "1ms", 125),
         key_value("ring 4 nodes, 3 replicas", "4ms", 120),
         key_value("quorum 5 nodes, 3 replicas, read 2, write 2", "4ms", 105),
         key_value("quorum 5 nodes, 3 replicas, read 2, write 2, sloppy", "4ms", 105),

@@ -143,7 +143,7 @@ impl SessionPair<'_> {
         self.check(Session::metrics);
         self.check(Session::last_marker);
         self.check(Session::current_line);
-        self.check(|session| session.before_after(Time::ZERO, session.now()));
+        self.check(Session::run_summary);
         let earlier_seq = self.check(|session| session.seq_after(Time(session.now().0 / 2)));
         self.check(|session| session.events(earlier_seq, LIST_LEN as u32));
         self.check(|session| session.arrivals(earlier_seq, LIST_LEN as u32));

@@ -3,6 +3,7 @@
 //! [`load`] opens a scenario and [`report`] runs it; `shardlab sweep` and the tests use both as
 //! well.
 
+pub mod compare;
 pub mod diagnostic;
 pub mod interleavings;
 pub mod keywords;
@@ -32,6 +33,8 @@ pub enum ScenarioError {
     KeyFile { file: String, source: fs::FileError },
     #[error("{file}: {key_file} has no keys in column `{column}`")]
     EmptyColumn { file: String, key_file: String, column: String },
+    #[error("{file}: {reason}")]
+    Incomparable { file: String, reason: String },
     #[error("--trace writes the events of one scenario, but {0} files were given")]
     TraceOfSeveralFiles(usize),
     #[error("{file}: {} --max-memory raises the budget.", pause.message())]

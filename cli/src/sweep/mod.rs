@@ -220,7 +220,7 @@ fn run_seed(
 }
 
 /// Runs `work` on all cores and consumes the results in seed order, stopping at the first error.
-fn parallel_for_each<T: Send, E>(
+pub(crate) fn parallel_for_each<T: Send, E>(
     seeds: &[u64],
     work: impl Fn(u64) -> T + Sync,
     mut consume: impl FnMut(T) -> Result<(), E>,

@@ -1,6 +1,7 @@
 //! Integration tests of the command line, linked as one binary.
 
 mod advise;
+mod compare;
 mod deploy;
 mod errors;
 mod exercise;

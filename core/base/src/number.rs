@@ -10,7 +10,7 @@ use alloc::format;
 use alloc::string::String;
 
 /// A measured value with the unit in which it is displayed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Number {
     /// In millionths of the base unit: a second, a byte, one per second, or 1 (which is 100 %).
     pub millionths: i64,
@@ -33,7 +33,7 @@ impl From<Number> for Amount {
 }
 
 /// What a [`Number`] measures. Each variant shows an example of its format.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum DisplayUnit {
     /// `1,204`
     Count,

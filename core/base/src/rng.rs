@@ -31,6 +31,13 @@ impl Rng {
         Self(mix(mix(seed ^ SEED_SALT) ^ stream.wrapping_mul(GOLDEN_GAMMA)))
     }
 
+    /// Hands this stream to a second user, and continues with one that is derived from it. Neither
+    /// user's numbers then depend on how many the other draws.
+    #[must_use]
+    pub fn split_off(&mut self) -> Self {
+        core::mem::replace(self, Self::derive(self.0, /* stream */ 1))
+    }
+
     pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(GOLDEN_GAMMA);
         mix(self.0)

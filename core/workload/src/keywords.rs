@@ -67,7 +67,7 @@ pub const OPTIONS: &[KeywordDoc] = &[
     ),
     keyword_doc!(
         "from",
-        "starts at this time, with the same arrivals in every cluster",
+        "starts at this time, and requests wait if the set-up takes longer",
         "from 500ms"
     ),
     KeywordDoc::new("steady", "requests arrive at equal intervals instead of random ones"),

@@ -3,7 +3,6 @@
 use std::path::Path;
 
 use serde_json::json;
-use shardlab::session::benchmark::RING_SCENARIO;
 use shardlab::session::encode_link;
 use shardlab_bench_report::Measurement;
 
@@ -54,16 +53,6 @@ pub(super) fn frames(dist: &Path) -> Result<(), String> {
             measure_frame_rate(window, &format!("Eight clusters, {view} view"))
         })?;
     }
-    // One simulated minute produces over a million events.
-    with_page(dist, &encode_link(&RING_SCENARIO.replace("600s", "60s")), |window| {
-        // Fork the run and show both branches side by side.
-        window.click("[data-role='toggle-inspector']")?;
-        window.click("[data-role='section-branches'] button")?;
-        window.click("[data-role='fork']")?;
-        window.click("[data-role='branch-compare']")?;
-        window.find("[data-role='compared-branch'] [data-role='machine']")?;
-        measure_frame_rate(window, "Two runs of a million events")
-    })?;
     // A `place` cluster only computes which node owns each key; its nodes are not simulated.
     let placements: String =
         (1..=16).map(|number| format!("place p{number}: ring, 100 nodes, 20 vnodes\n")).collect();

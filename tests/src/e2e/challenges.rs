@@ -5,7 +5,7 @@ use super::lab::LabPage;
 use super::{TestContext, accessibility, ensure};
 
 pub(super) fn causes_and_stops_stale_reads(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = open_playground(ctx, "cassandra")?;
+    let lab = open_playground(ctx, "quorum")?;
     let step_quorums = |key: &str| {
         ["Read quorum (R)", "Write quorum (W)"].into_iter().try_for_each(|control| {
             lab.focus_and_press(

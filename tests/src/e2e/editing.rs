@@ -1,6 +1,6 @@
-//! Scenario editing: UI actions, undo, diagnostics and branches.
+//! Scenario editing: UI actions, undo and diagnostics.
 //!
-//! The parent module defines *branch* and *stage*.
+//! The parent module defines *stage*.
 
 use super::lab;
 use super::{RING_SCENARIO, TestContext, ensure};
@@ -131,21 +131,4 @@ pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), Str
     lab.ctx.window.click("[data-role='stage-empty'] button:nth-of-type(4)")?;
     lab.wait_for_scenario_text("raft 5 nodes")?;
     lab.ctx.window.find(".lab .board-rows .board-node").map(drop)
-}
-
-pub(super) fn forks_and_compares_branches(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, RING_SCENARIO)?;
-    lab.expand_section("branches")?;
-    lab.ctx.window.click("[data-role='fork']")?;
-    lab.ctx.window.find(".branch")?;
-    lab.set_text(&format!("{RING_SCENARIO}at 2s crash n2\n"))?;
-    lab.wait_for_scenario_text("crash n2")?;
-    lab.ctx.window.click("[data-role='branch-compare']")?;
-    // The branch gets a second stage, on which `storage` marks each node.
-    lab.ctx.window.find("[data-role='compared-branch'] [data-role='machine']")?;
-    let difference = lab.ctx.window.find("[data-role='difference'] .events li")?;
-    let content = lab.ctx.window.text(&difference)?;
-    ensure(!content.is_empty(), "the first difference between the branches is not shown")?;
-    lab.ctx.window.click("[data-role='branch-open']")?;
-    lab.wait_for("the text of the branch", |lab| Ok(!lab.scenario_text()?.contains("crash n2")))
 }

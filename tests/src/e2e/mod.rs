@@ -6,8 +6,7 @@
 //! covers bank transfers and shard migrations; `vectors` checks the wasm build against test
 //! vectors.
 //!
-//! A *branch* is a fork of a run, which can be compared with the original. An *overlay* adds the
-//! results of another branch or seed to the charts. The *stage* is the page's main drawing area.
+//! The *stage* is the page's main drawing area.
 //! *Axe* is the axe-core accessibility checker.
 
 mod accessibility;
@@ -59,6 +58,7 @@ mod sweep;
 mod transactions;
 mod transfers;
 pub mod vectors;
+mod what_if;
 mod wording;
 
 use std::path::Path;
@@ -95,6 +95,7 @@ const MAIN_FLOWS: &[Flow] = flows![
     editing::node_actions_support_undo,
     editing::shows_diagnostics,
     link::shares_and_survives_a_reload,
+    what_if::five_replicas_survive_and_the_link_shows_it,
     builder::builds_breaks_and_shares_a_sql_cluster,
     course::completes_a_lesson,
     exercises::solves_an_exercise,
@@ -183,7 +184,6 @@ const OTHER_FLOWS: &[Flow] = flows![
     export::exports_scenario_and_images,
     editing::searches_reference,
     editing::switches_between_labs,
-    editing::forks_and_compares_branches,
     builder::adds_and_configures_a_part,
     builder::explains_conflicts_and_saves_work,
     course::solves_tasks_by_acting_on_the_run,
@@ -223,8 +223,9 @@ const OTHER_FLOWS: &[Flow] = flows![
     export::exports_logs,
     results::shows_summary_and_charts,
     results::marks_best_after_more_seeds,
-    results::overlays_branch,
-    results::overlays_seed,
+    results::exports_a_chart,
+    what_if::loses_an_acknowledged_write_and_prevents_it,
+    what_if::a_rerun_opens_a_comparison_that_can_be_cancelled,
     results::answers_in_sentences,
     results::hides_verdicts_until_run_ends,
     transactions::explains_reads_and_anomalies,

@@ -1,7 +1,6 @@
 //! The results view: summary, charts and parameter sweeps.
 //!
-//! The stage shows either the nodes or the results. A *fork* or branch is a saved variant of the
-//! scenario. Share links have a URL fragment that starts with `#1.`.
+//! The stage shows either the nodes or the results. Share links have a URL fragment that starts with `#1.`.
 //!
 //! The last argument of `open_with_params` holds extra URL parameters. Without any, a scenario that
 //! compares clusters or sweeps a parameter opens on its results. In a scenario,
@@ -112,37 +111,14 @@ pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(
     window.find("[data-metric='p50'] .bar.best[data-cluster='near']").map(drop)
 }
 
-pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open_with_params(ctx, super::RING_SCENARIO, "&view=results")?;
-    lab.ctx.window.find("[data-role='results-summary']")?;
-    // Create a fork, and overlay it on the charts.
-    lab.ctx.window.key("b")?;
-    lab.ctx.window.click("[data-role='overlay-branch']")?;
-    let names = "[...document.querySelectorAll('.chart-name')].map(it => it.textContent).join(' ')";
-    lab.wait_for("two lines in the charts", |lab| {
-        let names = eval_string(lab, names)?;
-        Ok(names.contains("this run") && names.contains("fork"))
-    })?;
-    // The branch is unmodified, so both summaries are equal.
-    lab.wait_for("both summaries", |lab| {
-        let content =
-            eval_string(lab, "document.querySelector('[data-role=results-summary]')?.textContent")?;
-        Ok(content.split_once(" In the fork: ").is_some_and(|(current, fork)| current == fork))
-    })?;
-    lab.ctx.window.click("[data-role='overlay-branch']")?;
-    lab.wait_for("one run", |lab| Ok(!eval_string(lab, names)?.contains("fork")))
-}
-
-pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn exports_a_chart(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(
         ctx,
         &format!("{TWO_CLUSTERS_SCENARIO}expect   p99(near) < 20ms\n"),
         "",
     )?;
-    // The band shades the expected range. The click overlays a run with the next seed.
+    // The band shades the expected range.
     lab.ctx.window.find(".chart .series-band")?;
-    lab.ctx.window.click("[data-role='overlay-seed']")?;
-    lab.wait_for_text("[data-role=results-summary]", "With seed 4: ")?;
     // An exported line chart includes its title, its legend, the band's description ("expected
     // over the whole run") and the share link.
     lab.ctx.window.run(CAPTURE_DOWNLOAD, &[])?;

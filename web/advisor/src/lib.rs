@@ -21,7 +21,7 @@ mod status;
 
 use leptos::prelude::*;
 use shardlab_advisor_model::ReportPart;
-use shardlab_app::pages::site_header::SiteHeader;
+use shardlab_app::pages::site_header::{AdvisorSteps, SiteHeader};
 use shardlab_ui::url::{ADVISOR_ROUTE, UrlState};
 use web_sys::DragEvent;
 
@@ -46,6 +46,7 @@ pub fn page(url_state: ReadSignal<UrlState>) -> AnyView {
             on:drop=on_drop>
             <SiteHeader />
             <main class="advisor" class:answered=has_answer class:stale=move || state.is_stale()>
+                <AdvisorSteps current=shardlab_ui::url::ADVISOR_ROUTE />
                 <h1>"How should you shard your database?"</h1>
                 <p class="advisor-intro" hidden=has_answer>
                     "Bring a schema and a query log. Learn whether to shard and by what, which \

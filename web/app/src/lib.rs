@@ -18,7 +18,6 @@
 //!   is *untested* if the run never exercised the invariant, and *undecided* if it has no result,
 //!   for example because a resource limit *truncated* the run.
 //! - A *caption* is narration that the scenario shows at a given time.
-//! - A *branch*, or fork, is a saved version of the scenario with which the run can be compared.
 //! - A metric's *keyword* is its bare name, such as `moved`, and its *subject* is the cluster or
 //!   node measured. Its *name* includes both, as in `moved(b)`. Values are stored in millionths.
 //!

@@ -5,6 +5,7 @@
 //! unrelated error.
 
 use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::what_if::concerns_action;
 use shardlab_runtime::scenario::{Diagnostic, parse};
 
 use crate::controls::{Kind, Words};
@@ -47,18 +48,47 @@ pub fn apply(
     id: SectionId,
     change: Change<'_>,
 ) -> Result<Edited, String> {
+    apply_with(labs, text, id, change, InvalidActions::Refused)
+}
+
+/// What becomes of a change that makes a timed statement invalid.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum InvalidActions {
+    Refused,
+    Tolerated,
+}
+
+pub(crate) fn apply_with(
+    labs: Registry,
+    text: &str,
+    id: SectionId,
+    change: Change<'_>,
+    invalid_actions: InvalidActions,
+) -> Result<Edited, String> {
     let before = if text.ends_with('\n') { text.to_owned() } else { format!("{text}\n") };
     let mut text = rewrite(labs, &before, id, change)?;
     if id.kind.is_cluster() {
         text = regions::follow_resize(labs, &before, text)?;
     }
-    validate(labs, &before, text)
+    validate_with(labs, &before, text, invalid_actions)
 }
 
 /// Accepts an edited scenario unless it has an error that `before` lacks.
 pub fn validate(labs: Registry, before: &str, text: String) -> Result<Edited, String> {
+    validate_with(labs, before, text, InvalidActions::Refused)
+}
+
+fn validate_with(
+    labs: Registry,
+    before: &str,
+    text: String,
+    invalid_actions: InvalidActions,
+) -> Result<Edited, String> {
     let old = parse(labs, before).diagnostics;
-    let new = parse(labs, &text).diagnostics;
+    let mut new = parse(labs, &text).diagnostics;
+    if invalid_actions == InvalidActions::Tolerated {
+        new.retain(|diagnostic| !concerns_action(&text, diagnostic));
+    }
     // Positions shift with the edit, so diagnostics are compared by their messages. They are
     // counted, because the edit may give a second statement an error that another already has.
     let is_added = |diagnostic: &&Diagnostic| {

@@ -45,6 +45,8 @@ pub enum Tool {
 pub enum Fault {
     /// Restarts a target that is already down.
     Crash,
+    /// Also erases the target's disk, which loses the writes that no other machine has.
+    CrashAndWipe,
     /// Waits until a transfer has taken its first durable step.
     CrashMidCommit,
     /// The clients stay with the other machines.
@@ -141,6 +143,9 @@ impl Tool {
                 offered.extend(clients);
                 ("Point at a machine", vec![Fault::CrashMidCommit, Fault::Crash])
             }
+            Self::Crash if is_only_cluster(session, "quorum") => {
+                ("Point at a machine", vec![Fault::Crash, Fault::CrashAndWipe])
+            }
             Self::Crash => ("Point at a machine", vec![Fault::Crash]),
             Self::Partition => {
                 ("Choose machines", vec![Fault::Partition, Fault::PartitionWithClients])
@@ -179,6 +184,7 @@ impl Fault {
     pub fn label(self) -> &'static str {
         match self {
             Self::Crash => "Now",
+            Self::CrashAndWipe => "And lose its disk",
             Self::CrashMidCommit => "Mid-commit",
             Self::Partition => "Cut off alone",
             Self::PartitionWithClients => "Cut off with the clients",
@@ -213,6 +219,10 @@ impl Fault {
             _ if targets.is_empty() => Vec::new(),
             Self::Crash | Self::CrashMidCommit if are_down => now(format!("restart {names}")),
             Self::Crash => now(format!("crash {names}")),
+            Self::CrashAndWipe if are_down => now(format!("wipe {names}")),
+            Self::CrashAndWipe => {
+                [now(format!("crash {names}")), now(format!("wipe {names}"))].concat()
+            }
             Self::CrashMidCommit => vec![PlannedStatement {
                 trigger: mid_commit_event(session).map(str::to_owned),
                 ..PlannedStatement::now(format!("crash {names}"))

@@ -15,7 +15,8 @@
 //! other statements at their times. `matrix` and `parts` read and edit statements that have no
 //! section, and `presets` holds the scenarios from which a user starts. `live` shows and changes
 //! the settings in force at the playhead, and `hot_key` adds a text field to one control. `quick`
-//! selects the few settings that stay beside the stage.
+//! selects the few settings that stay beside the stage, and `what_if` applies a change to the
+//! second run of a comparison.
 
 pub mod action_sentence;
 pub mod challenges;
@@ -36,6 +37,7 @@ mod regions;
 mod sql_tables;
 mod statement;
 mod timing;
+pub mod what_if;
 
 pub use controls::Kind;
 pub use edit::{Change, Edited, apply, validate, without_quotation};

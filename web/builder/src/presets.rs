@@ -13,6 +13,8 @@ const TITLE_SUFFIX: &str = " playground";
 pub struct Preset {
     pub id: &'static str,
     pub name: &'static str,
+    /// The question by which a visitor chooses the preset. A product is known by its name.
+    pub question: Option<&'static str>,
     /// The features of the real system that the scenario simulates.
     pub models: &'static str,
     /// The features that the scenario leaves out or simulates differently.
@@ -61,6 +63,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "sql",
         name: "Distributed SQL",
+        question: Some("How do I scale a SQL database?"),
         models: "Sharded tables, query plans and transactions, with Raft replication and online \
             resharding.",
         omits: "Spilling to disk, and parts of SQL such as triggers and stored procedures.",
@@ -71,6 +74,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "shards",
         name: "Sharded key-value store",
+        question: Some("How does data move under traffic?"),
         models: "Raft groups that hold hash or range shards and migrate them under traffic.",
         omits: "SQL and multi-key transactions.",
         hardware: "3 replicas on small machines",
@@ -80,6 +84,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "ring",
         name: "Hash ring",
+        question: Some("What moves when a machine joins?"),
         models: "Keys that move as nodes join, leave and crash, under a choice of placement \
             strategies.",
         omits: "Consensus, quorum reads and a replicated controller.",
@@ -90,6 +95,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "quorum",
         name: "Leaderless replication",
+        question: Some("When is a read stale?"),
         models: "Read and write quorums, version vectors, hinted handoff and repair, as in the \
             Dynamo paper.",
         omits: "Nodes that join or leave during a run.",
@@ -100,6 +106,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "raft",
         name: "Raft consensus",
+        question: Some("What happens when the leader crashes?"),
         models: "Elections, log replication, snapshots and membership changes in one group.",
         omits: "Sharding and multi-key transactions.",
         hardware: "3 replicas on small machines",
@@ -109,6 +116,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "transactions",
         name: "Transaction isolation",
+        question: Some("Which anomalies can a transaction see?"),
         models: "Concurrent sessions with the locks, snapshots and anomalies of each isolation \
             level.",
         omits: "SQL, indexes and sharding.",
@@ -119,6 +127,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "commit",
         name: "Atomic commit",
+        question: Some("How does a transfer span two shards?"),
         models: "Bank transfers across shards with two-phase commit, Percolator, sagas or \
             Calvin.",
         omits: "General transactions, and batching of timestamp requests. Replicas start switched \
@@ -131,6 +140,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "storage",
         name: "Storage engine",
+        question: Some("How does a write survive a crash?"),
         models: "An LSM tree or a B-tree on one disk, with a write-ahead log, a cache and crash \
             recovery.",
         omits: "Replication, compression and a file system.",
@@ -141,6 +151,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "placement",
         name: "Key placement",
+        question: Some("How evenly do keys spread?"),
         models: "Where a strategy puts each key, how evenly, and how many keys a new node \
             takes.",
         omits: "Messages, replicas and the time that a move takes.",
@@ -151,6 +162,7 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "ids",
         name: "Unique IDs",
+        question: Some("How do IDs stay unique?"),
         models: "Snowflake, UUID, ULID and counters: collisions, ordering and clock faults.",
         omits: "Assigning machine IDs, and the rows that the IDs identify.",
         hardware: "3 machines, each with its own clock",
@@ -164,6 +176,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "cassandra",
         name: "Cassandra",
+        question: None,
         models: "Three replicas at QUORUM, last write wins, hinted handoff, read repair and \
             Merkle trees.",
         omits: "CQL, SSTables, lightweight transactions, dropping expired requests and adding \
@@ -175,6 +188,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "dynamodb",
         name: "DynamoDB",
+        question: None,
         models: "Hash partitions, each with three replicas and a leader, and strongly \
             consistent reads.",
         omits: "Multi-Paxos (Raft stands in), eventually consistent reads, capacity limits, \
@@ -186,6 +200,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "mongodb",
         name: "MongoDB",
+        question: None,
         models: "Key ranges on replica sets, config servers and a balancer that evens out data \
             size.",
         omits: "Documents, mongos, read and write concerns, and the oplog (Raft stands in). \
@@ -197,6 +212,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "postgresql",
         name: "PostgreSQL",
+        question: None,
         models: "A primary with MVCC, row locks, deadlock detection and its three isolation \
             levels.",
         omits: "SQL, the planner, indexes and streaming replication (Raft stands in).",
@@ -207,6 +223,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "citus",
         name: "Citus",
+        question: None,
         models: "A coordinator and 32 shards on three workers, with tenants placed by the Citus \
             hash function.",
         omits: "Its planner and rebalancer. Citus has no timestamp oracle. Here, transaction \
@@ -218,6 +235,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "vitess",
         name: "Vitess",
+        question: None,
         models: "Stateless gateways that route to replicated shards by the Vitess hash vindex.",
         omits: "MySQL, its replication (Raft stands in) and VReplication. Vitess has no \
             timestamp oracle. Here, transaction blocks and statements on several shards use one, \
@@ -229,6 +247,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "redis",
         name: "Redis Cluster",
+        question: None,
         models: "16,384 CRC16 hash slots with hash tags on three primaries, and slots that move \
             to new nodes.",
         omits: "Data types, gossip, asynchronous replication and failover. Writes here are \
@@ -240,6 +259,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "etcd",
         name: "etcd",
+        question: None,
         models: "One Raft group with pre-vote, ReadIndex reads and the default heartbeat and \
             election timeout.",
         omits: "Watches, leases on keys, revisions and multi-key transactions.",
@@ -250,6 +270,7 @@ pub const PRODUCTS: &[Preset] = &[
     Preset {
         id: "tikv",
         name: "TiKV",
+        question: None,
         models: "One Raft group per key range, splits by size and load, and a placement driver \
             that moves replicas.",
         omits: "RocksDB, lease reads, the coprocessor and transactions. Ranges are far smaller.",

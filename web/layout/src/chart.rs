@@ -121,7 +121,7 @@ pub struct ExpectedBand {
 }
 
 impl Plot {
-    /// The text shown above the plot while there is no cursor, such as "latency by time".
+    /// The text shown above the plot while there is no cursor, such as "faults shaded".
     #[must_use]
     pub fn legend(&self) -> String {
         let format_band = |ExpectedBand { series, low, high }: &ExpectedBand| {
@@ -136,18 +136,22 @@ impl Plot {
             };
             prefix.unwrap_or_default() + &range
         };
-        let mut legend = format!("{} by {}", self.y_axis.title, self.x_axis.title);
+        let mut notes = Vec::new();
+        // The labels of a time axis speak for themselves, and the title names the other axis.
+        if !matches!(self.x_axis.title, "time" | "latency") {
+            notes.push(format!("{} by {}", self.y_axis.title, self.x_axis.title));
+        }
         if !self.shaded_ranges.is_empty() {
-            legend += ", faults shaded";
+            notes.push("faults shaded".to_owned());
         }
         if !self.bands.is_empty() {
             let bands: Vec<String> = self.bands.iter().map(format_band).collect();
             // A sweep also tries values for which the expectation was not written.
             let label =
                 if self.x_axis.title == "time" { "expected over the whole run" } else { "shaded" };
-            legend += &format!("; {label}: {}", bands.join(", "));
+            notes.push(format!("{label}: {}", bands.join(", ")));
         }
-        legend
+        notes.join("; ")
     }
 
     /// Fits both axes to the data, within the given pixel edges.
@@ -304,7 +308,7 @@ mod tests {
         };
         assert_eq!(
             plot.legend(),
-            "latency by time; expected over the whole run: a above 800 ms, b below 200 ms, 1 ms to 2 s"
+            "expected over the whole run: a above 800 ms, b below 200 ms, 1 ms to 2 s"
         );
         let y_axis = Axis::fit([1e3, 1e6].into_iter(), true, 200.0, 10.0);
         assert_eq!([0.0, f64::INFINITY].map(|edge| y_axis.to_pixel(edge)), [200.0, 10.0]);

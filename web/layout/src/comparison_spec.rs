@@ -53,8 +53,6 @@ pub struct SummaryInput<'a> {
     pub expectation_metrics: &'a [String],
     /// Whether another sentence already says how the clusters differ in `expectation_metrics`.
     pub has_expectation_summary: bool,
-    /// Another run is overlaid for comparison.
-    pub has_overlay: bool,
     /// The scenario expects an invariant to be violated.
     pub has_expected_violation: bool,
 }

@@ -19,7 +19,6 @@
 //! microseconds, and angles are in radians clockwise from twelve o'clock. Unnamed factors and
 //! offsets in geometry code were chosen by eye and affect only the appearance.
 
-pub mod before_after;
 pub mod chart;
 pub mod chord;
 pub mod comparison;

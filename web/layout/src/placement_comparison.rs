@@ -37,8 +37,8 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
             return Some(summary);
         }
         // The page may already have a sentence on how the clusters differ in the metrics of the
-        // scenario's `expect` lines. Add this one only if not, or if two runs are being compared.
-        (!input.has_expectation_summary || input.has_overlay)
+        // scenario's `expect` lines. Add this one only if not.
+        (!input.has_expectation_summary)
             .then(|| summarize_placements(input.primary, input.cluster_names))
     },
     // The remaining settings are those for comparing clusters that serve client requests.

@@ -6,7 +6,8 @@ use shardlab_base::text::token::tokenize;
 /// whose lines may look like statements.
 pub fn first_lines(scenario: &str) -> impl Iterator<Item = &str> {
     let statements = tokenize(scenario).into_iter();
-    statements.filter_map(|statement| scenario[statement.start as usize..].lines().next())
+    let starts = statements.filter_map(|statement| Some(statement.tokens.first()?.start));
+    starts.filter_map(|start| scenario[start as usize..].lines().next())
 }
 
 #[cfg(test)]

@@ -219,6 +219,12 @@ fn sum_up(period: &[Bucket]) -> Option<Sample> {
     })
 }
 
+/// Whether the samples reach as far as `time`.
+#[must_use]
+pub fn covers(samples: &[Sample], time: u64) -> bool {
+    samples.last().is_some_and(|last| time <= last.until)
+}
+
 /// The values of the curves at `time`. A curve is straight between two samples, so this interpolates.
 #[must_use]
 pub fn sample_at(samples: &[Sample], time: u64) -> Option<Sample> {

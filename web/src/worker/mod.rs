@@ -8,6 +8,7 @@ mod history;
 mod load_test;
 mod parameter_sweep;
 mod shrink;
+mod summarize;
 mod sweep;
 
 use js_sys::{Function, Promise};
@@ -18,6 +19,7 @@ use shardlab_worker::history::{HistoryJob, Selection};
 use shardlab_worker::load_test::LoadTestJob;
 use shardlab_worker::parameter_sweep::ParameterSweepJob;
 use shardlab_worker::shrink::ShrinkJob;
+use shardlab_worker::summarize::SummarizeJob;
 use shardlab_worker::sweep::SweepJob;
 use shardlab_worker::{Encoded, Job, Request, encode};
 use wasm_bindgen::prelude::*;
@@ -88,6 +90,7 @@ async fn run_request(request: Request) -> Result<(), String> {
         Request::ParameterSweep(job) => {
             run_in!(jobs, job: ParameterSweepJob => parameter_sweep::run(job).await);
         }
+        Request::Summarize(job) => run_in!(jobs, job: SummarizeJob => summarize::run(job).await),
         Request::LoadTest(job) => run_in!(jobs, job: LoadTestJob => load_test::run(job).await),
         Request::History(job) => run_in!(jobs, job: HistoryJob => history::run(job).await),
         Request::HistorySelection(job) => run_in!(jobs, job: Selection => history::select(&job)),
@@ -113,6 +116,7 @@ fn scenario_of(request: &Request) -> Option<String> {
         | Request::ParameterSweep(ParameterSweepJob { scenario, .. })
         | Request::Compare(CompareJob { scenario, .. })
         | Request::DryRun(DryRunJob { scenario, .. }) => Some(scenario.clone()),
+        Request::Summarize(job) => job.scenarios.first().cloned(),
         Request::LoadTest(job) => load_test::scenario(job),
         // The trials of one answer differ only in their seeds.
         Request::Grade(job) => job.trials.first()?.scenario().map(str::to_owned),

@@ -12,6 +12,7 @@ pub mod history;
 pub mod load_test;
 pub mod parameter_sweep;
 pub mod shrink;
+pub mod summarize;
 pub mod sweep;
 
 use std::rc::Rc;
@@ -45,6 +46,8 @@ pub enum Request {
     Shrink(shrink::ShrinkJob),
     /// Measures variants of a scenario.
     ParameterSweep(parameter_sweep::ParameterSweepJob),
+    /// Runs one side of a what-if.
+    Summarize(summarize::SummarizeJob),
     /// Simulates a capacity plan.
     LoadTest(load_test::LoadTestJob),
     /// Compares placement strategies.

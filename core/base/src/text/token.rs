@@ -8,6 +8,8 @@
 //! A *block* is a string of several lines, which holds source code in another language. It opens
 //! with [`BLOCK_QUOTE`] at the end of a line, and closes at the next line that begins with the same
 //! quotes. The statement continues after them.
+//!
+//! A statement may begin with a [`Marker`], which assigns it to one of the two runs of a what-if.
 
 use alloc::borrow::Cow;
 use alloc::string::String;
@@ -152,6 +154,36 @@ pub struct Line<'t> {
     pub verbatim_end: u32,
     /// The trailing comment, without `#`.
     pub comment: Option<String>,
+    /// The marker is not among the tokens. A statement of the earlier run has no tokens at all, so
+    /// that code which ignores markers reads the scenario of the changed run.
+    pub marker: Option<Marker<'t>>,
+}
+
+/// One of the two runs of a what-if.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Side {
+    Before,
+    WhatIf,
+}
+
+impl Side {
+    #[must_use]
+    pub fn keyword(self) -> &'static str {
+        match self {
+            Self::Before => "before",
+            Self::WhatIf => "what-if",
+        }
+    }
+}
+
+/// The first word of a statement that only one run has, as in `what-if raft 5 nodes`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Marker<'t> {
+    pub side: Side,
+    /// The source of the marker and the statement.
+    pub source: &'t str,
+    /// The part of `source` that follows the marker.
+    pub statement: &'t str,
 }
 
 impl<'t> Line<'t> {
@@ -186,6 +218,19 @@ impl<'t> Line<'t> {
             }
         }
         line_end
+    }
+
+    /// Removes a leading marker from the tokens. `text` must end with this statement.
+    fn take_marker(&mut self, text: &'t str) {
+        let [first, second, ..] = self.tokens[..] else { return };
+        let side =
+            [Side::Before, Side::WhatIf].into_iter().find(|side| side.keyword() == first.raw);
+        // In `before: get x`, the word is the name of a client.
+        let Some(side) = side.filter(|_| second.kind == TokenKind::Word) else { return };
+        let [source, statement] =
+            [first, second].map(|token| text[token.start as usize..].trim_end());
+        self.marker = Some(Marker { side, source, statement });
+        self.tokens.drain(..if side == Side::Before { self.tokens.len() } else { 1 });
     }
 
     /// Whether the statement is one of `VERBATIM_KEYWORDS`, followed by text instead of tokens.
@@ -256,6 +301,11 @@ pub fn tokenize(text: &str) -> Vec<Line<'_>> {
         let block_line_count = text[start + source_line.len()..end].matches('\n').count();
         number += 1 + block_line_count as u32;
         start = end + 1;
+    }
+    let mut end = text.len();
+    for line in lines.iter_mut().rev() {
+        line.take_marker(&text[..end]);
+        end = line.start as usize;
     }
     lines
 }

@@ -35,7 +35,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::rc::Rc;
 use shardlab_base::machine::{Admission, Effect, Input, RequestId};
-use shardlab_base::{Duration, NodeId, Time};
+use shardlab_base::{Duration, NodeId, Rng, Time};
 
 /// An operation or batch that has started and not completed.
 #[derive(Clone, Debug)]
@@ -109,6 +109,10 @@ pub struct Client<R: Router> {
     in_flight: BTreeMap<u32, InFlightOp<R>>,
     queue: VecDeque<QueuedOp<R>>,
     workload: Option<Rc<Workload>>,
+    /// Chooses the workload's times, operations and keys. The router draws from the node's own
+    /// stream, as often as the cluster makes it, and so cannot perturb them. `None` until the first
+    /// workload.
+    workload_rng: Option<Rng>,
     /// The slot in the latest workload, whose queued operations still run after it has stopped.
     slot: ClientSlot,
     last_op_id: u32,
@@ -131,6 +135,7 @@ impl<R: Router> Client<R> {
             in_flight: BTreeMap::new(),
             queue: VecDeque::new(),
             workload: None,
+            workload_rng: None,
             slot: ClientSlot::SOLE,
             last_op_id,
             write_count: 0,
@@ -141,6 +146,7 @@ impl<R: Router> Client<R> {
     /// pending operations are lost.
     pub fn restore(&mut self, crashed: &Self) {
         self.write_count = crashed.write_count;
+        self.workload_rng.clone_from(&crashed.workload_rng);
         self.router.restore(&crashed.router);
     }
 
@@ -197,6 +203,7 @@ impl<R: Router> Client<R> {
                     ctx.reply(id, Reply::Accepted);
                     self.slot = workload.as_ref().map_or(self.slot, |new| new.client_slot);
                     self.workload = workload;
+                    self.workload_rng.get_or_insert_with(|| ctx.rng.split_off());
                     ctx.cancel_timer(ClientTimer::NextOp.into());
                     self.schedule_next(ctx);
                 }
@@ -207,12 +214,12 @@ impl<R: Router> Client<R> {
     }
 
     /// Sets the timer for the workload's next operation.
-    fn schedule_next(&self, ctx: &mut RouterContext<'_, R>) {
-        if let Some(workload) = &self.workload {
+    fn schedule_next(&mut self, ctx: &mut RouterContext<'_, R>) {
+        if let (Some(workload), Some(rng)) = (&self.workload, &mut self.workload_rng) {
             let wait = if workload.is_steady {
                 workload.time_to_next_turn(ctx.now)
             } else {
-                workload.sample_interval(ctx.rng)
+                workload.sample_interval(rng)
             };
             ctx.set_timer(ClientTimer::NextOp.into(), wait);
         }
@@ -231,8 +238,9 @@ impl<R: Router> Client<R> {
         if workload.closed_loop && self.has_pending_workload_op() {
             return;
         }
+        let Some(rng) = &mut self.workload_rng else { return };
         // The router substitutes another kind of operation for one that its store lacks.
-        let kind = R::supported_kind(workload.sample_kind(ctx.rng));
+        let kind = R::supported_kind(workload.sample_kind(rng));
         let write_pattern =
             if kind == OpKind::Put { workload.write_pattern } else { WritePattern::Blind };
         let key_number = match write_pattern {
@@ -240,12 +248,12 @@ impl<R: Router> Client<R> {
                 workload.keys.new_key_number(self.write_count, workload.client_slot)
             }
             WritePattern::Blind | WritePattern::ReadModifyWrite => {
-                workload.keys.sample(kind, ctx.rng, self.write_count, workload.client_slot)
+                workload.keys.sample(kind, rng, self.write_count, workload.client_slot)
             }
         };
-        let hot_key = workload.keys.sample_hot_key(ctx.rng);
+        let hot_key = workload.keys.sample_hot_key(rng);
         let key = hot_key.unwrap_or_else(|| workload.keys.key(key_number));
-        let op = self.router.generate_op(kind, key, workload, &mut self.write_count, ctx.rng);
+        let op = self.router.generate_op(kind, key, workload, &mut self.write_count, rng);
         let queued = match write_pattern {
             WritePattern::ReadModifyWrite => {
                 let read = Op::get(op.key.clone());

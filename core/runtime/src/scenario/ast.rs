@@ -37,6 +37,8 @@ pub struct Scenario {
     /// `None` if the scenario has no `end` line, so that the runtime chooses when the run ends.
     /// `end never` is `Time::NEVER`.
     pub end: Option<Time>,
+    /// The time until which the runs of a what-if are compared, if the scenario names one.
+    pub compare_until: Option<Time>,
     /// Ordered by `add_cluster`.
     pub clusters: Vec<ClusterSpec>,
     pub locations: Vec<LocationSpec>,

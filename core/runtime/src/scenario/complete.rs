@@ -19,7 +19,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::quantity::parse_quantity;
 use shardlab_base::text::reader::parse_range;
-use shardlab_base::text::token::{TokenKind, VERBATIM_KEYWORDS, tokenize};
+use shardlab_base::text::token::{Marker, Side, TokenKind, VERBATIM_KEYWORDS, tokenize};
 use shardlab_base::text::{KeywordEntry, contains_keyword};
 
 const MAX_COMPLETIONS: usize = 40;
@@ -56,6 +56,17 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<Highlight> {
         // A `#` in free text, which may span several lines, begins no comment.
         if !line.verbatim_text.is_empty() {
             comments.retain(|comment| !(line.start..line.verbatim_end).contains(&comment.start));
+        }
+        if let Some(Marker { side, source, .. }) = line.marker {
+            let start = text.substr_range(source).map_or(line.start, |bytes| bytes.start as u32);
+            // A statement of the earlier run has no part in the run on the screen.
+            let (class, length) = match side {
+                Side::Before => ("token-comment", source.len()),
+                Side::WhatIf => ("token-keyword", side.keyword().len()),
+            };
+            let end = start + length as u32;
+            comments.retain(|comment| !(start..end).contains(&comment.start));
+            highlights.push(Highlight { start, end, class });
         }
         for (index, token) in line.tokens.iter().enumerate() {
             if token.block().is_some() {

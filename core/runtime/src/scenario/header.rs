@@ -63,6 +63,15 @@ pub(super) fn parse_declaration(
             }
             scenario.end = Some(end);
         }
+        "compare" => {
+            reader.next_token();
+            reader.one_of(&["until"])?;
+            let until = Time(reader.duration("a time")?.0);
+            if until == Time::ZERO || until > MAX_END {
+                return reader.expected("a time of more than 0s and at most 24 hours");
+            }
+            scenario.compare_until = Some(until);
+        }
         "scale" => super::scale::parse_scale(reader, scenario)?,
         // `vary` declares a parameter sweep.
         "vary" => super::vary::parse_vary(reader, scenario)?,

@@ -27,6 +27,9 @@ const SETUP_KEYWORDS: &[KeywordDoc] = &[
         "the larger system that the run stands for, and the metrics to extrapolate",
     ),
     KeywordDoc::new("vary", "run the scenario once per value of a parameter and plot the results"),
+    KeywordDoc::new("before", "marks a statement that only the earlier run of a what-if has"),
+    KeywordDoc::new("what-if", "marks a statement that only the changed run of a what-if has"),
+    KeywordDoc::new("compare", "the time until which the two runs of a what-if are compared"),
     KeywordDoc::new("network", "configure all links: latency, bandwidth, loss"),
     KeywordDoc::new("link", "configure the links between specific nodes"),
     KeywordDoc::new(

@@ -68,6 +68,7 @@ mod required_labs;
 pub mod rewrite;
 pub mod scale;
 pub mod vary;
+pub mod what_if;
 
 pub use ast::{
     Assertion, ClusterSpec, Command, Comparison, Expectation, Expected, LoadSource, LoadSpec,

@@ -239,8 +239,18 @@ fn written_statements(scenario: &Scenario) -> impl Iterator<Item = &Statement> {
 }
 
 /// Appends the statements that each nemesis generates, and leaves the rest in `later_faults`.
-pub(super) fn expand(scenario: &mut Scenario) {
-    let Some(mut plan) = FaultPlan::new(scenario) else { return };
+///
+/// If the `earlier_run` of a what-if has the same nemeses, the faults are those of that run.
+pub(super) fn expand(scenario: &mut Scenario, earlier_run: impl FnOnce() -> Option<Scenario>) {
+    let commands = |scenario: &Scenario| {
+        Vec::from_iter(nemesis_statements(scenario).iter().map(|nemesis| nemesis.command.clone()))
+    };
+    let own = commands(scenario);
+    if own.is_empty() {
+        return;
+    }
+    let earlier = earlier_run().filter(|earlier| commands(earlier) == own);
+    let Some(mut plan) = FaultPlan::new(earlier.as_ref().unwrap_or(scenario)) else { return };
     let until = plan.long_nemesis_start().map_or(Time::NEVER, |start| start + EXPANDED_DURATION);
     let nemeses = nemesis_statements(scenario);
     let mut expanded: Vec<Statement> = Vec::new();

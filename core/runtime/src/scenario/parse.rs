@@ -15,6 +15,7 @@ use super::diagnostics::SourceLocation;
 use super::end::parse_end_time;
 use super::keywords::{OPERATIONS, events, statement_keywords};
 use super::print::print_line;
+use super::what_if::side_of;
 use super::{header, parse_command, removed};
 use crate::lab::{Registration, Registry};
 use alloc::format;
@@ -24,7 +25,7 @@ use shardlab_base::text::Diagnostic;
 use shardlab_base::text::bidi::find_bidi_control;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ErrorReported, ParseResult, Reader};
-use shardlab_base::text::token::{Line, TokenKind, tokenize};
+use shardlab_base::text::token::{Line, Side, TokenKind, tokenize};
 use shardlab_base::{Duration, Time};
 
 /// Scenarios arrive in links and are untrusted, so their size is limited.
@@ -61,7 +62,7 @@ pub fn parse(labs: Registry, text: &str) -> ParsedScenario {
     let lines = tokenize(text);
     parse_lines(&mut scenario, &lines, &mut diagnostics);
     let all_clusters_parsed = are_all_clusters_parsed(labs, &lines, &diagnostics);
-    expand_and_limit(&mut scenario, &lines, &mut diagnostics);
+    expand_and_limit(&mut scenario, text, &lines, &mut diagnostics);
     check_scenario(&scenario, &lines, all_clusters_parsed, &mut diagnostics);
     diagnostics.truncate(MAX_DIAGNOSTICS);
     ParsedScenario { scenario, diagnostics }
@@ -100,11 +101,18 @@ fn parse_lines(scenario: &mut Scenario, lines: &[Line<'_>], diagnostics: &mut Ve
 /// cost comes last, because loads that were dropped for their size must not count towards it.
 fn expand_and_limit(
     scenario: &mut Scenario,
+    text: &str,
     lines: &[Line<'_>],
     diagnostics: &mut Vec<Diagnostic>,
 ) {
     super::nemesis::resolve_default_ends(scenario, diagnostics);
-    super::nemesis::expand(scenario);
+    let is_what_if = lines.iter().any(|line| line.marker.is_some());
+    let labs = scenario.labs;
+    // A statement that begins with two markers must not cause another round.
+    let earlier_text = is_what_if.then(|| side_of(text, Side::Before));
+    let earlier_text =
+        earlier_text.filter(|text| tokenize(text).iter().all(|line| line.marker.is_none()));
+    super::nemesis::expand(scenario, || Some(parse(labs, &earlier_text?).scenario));
     check::drop_loads_if_too_large(scenario, lines, diagnostics);
     super::cost::enforce_placement_limit(scenario, lines, diagnostics);
 }

@@ -39,9 +39,9 @@ const MAX_WEIGHT: u64 = 100_000;
 const EXPECTED_NODES: &str = "node names, such as `n1 n2`";
 
 /// Statements that describe the scenario as a whole, and so take no timing clause or subject.
-const DECLARATION_KEYWORDS: [&str; 14] = [
+const DECLARATION_KEYWORDS: [&str; 15] = [
     "title", "summary", "tags", "seed", "end", "vary", "load", "bug", "expect", "group", "rack",
-    "region", "scale", "evidence",
+    "region", "scale", "evidence", "compare",
 ];
 
 /// Parses the command at the reader's position. `declared` lists the scenario's clusters, which

@@ -29,6 +29,9 @@ pub fn print(scenario: &Scenario) -> String {
 
 /// Formats one line, whose timing clause, such as `at 1s`, has `timing_token_count` tokens.
 pub(super) fn print_line(line: &Line<'_>, timing_token_count: usize) -> String {
+    if let Some(marker) = line.marker {
+        return String::from(marker.source);
+    }
     let left_token_count = left_column_token_count(line, timing_token_count);
     let (left_tokens, right_tokens) = line.tokens.split_at(left_token_count);
     // `title` and `summary` take the rest of the line verbatim.

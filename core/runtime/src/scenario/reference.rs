@@ -30,6 +30,9 @@ const CHAPTERS_BEFORE_CLUSTERS: &[(&str, &[KeywordExample])] = &[
             KeywordExample::new("end", "end      20s"),
             KeywordExample::new("scale", "scale    1000x \"a million users\", throughput"),
             KeywordExample::new("vary", "vary     nodes 2 4 8"),
+            KeywordExample::new("before", "before   network latency 1ms"),
+            KeywordExample::new("what-if", "what-if  network latency 40ms"),
+            KeywordExample::new("compare", "compare  until 30s"),
         ],
     ),
     (

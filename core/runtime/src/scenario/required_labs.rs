@@ -11,14 +11,21 @@
 use super::aliases;
 use super::ast::When;
 use super::parse::{DeclaredCluster, declared_clusters, is_addressed, parse_subject, parse_when};
+use super::what_if::side_of;
 use crate::lab::{Registration, Registry};
 use alloc::vec::Vec;
+use shardlab_base::text::token::Side;
 use shardlab_base::text::{Line, Reader, contains_keyword, tokenize};
 
 /// The labs whose code is needed to open the scenario `text`, in the order of the registry.
 #[must_use]
 pub fn required_labs(labs: Registry, text: &str) -> Vec<&'static Registration> {
-    let lines = tokenize(text);
+    // A what-if also needs the labs of its earlier run.
+    let earlier_run = side_of(text, Side::Before);
+    let mut lines = tokenize(text);
+    if lines.iter().any(|line| line.marker.is_some()) {
+        lines.extend(tokenize(&earlier_run));
+    }
     let declared = declared_clusters(labs, &lines);
     let used: Vec<_> = lines.iter().flat_map(|line| labs_of_line(labs, &declared, line)).collect();
     labs.iter().filter(|lab| used.contains(lab)).collect()

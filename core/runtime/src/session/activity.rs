@@ -43,7 +43,7 @@ pub struct ActivityView {
 }
 
 /// The requests of one interval.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct ActivityBucket {
     pub from: Time,
     pub until: Time,
@@ -299,8 +299,7 @@ impl Run {
         let mut buckets = Vec::new();
         for (index, mut totals) in whole_run.until(now).into_iter().take(count).enumerate() {
             let from = Time(index as u64 * width.0);
-            let p99 =
-                outcomes.get(index).and_then(|bucket| quantile(&bucket.total().latencies, 990));
+            let p99 = outcomes.get(index).and_then(|bucket| quantile(&bucket.latencies, 990));
             totals.offered = totals.offered.filter(|_| width >= RECENT_BUCKET_WIDTH);
             buckets.push(totals.to_bucket(from, now.min(from + width), p99));
         }

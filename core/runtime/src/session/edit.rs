@@ -6,10 +6,12 @@
 
 use super::Session;
 use crate::scenario::nemesis::expand_source_until;
+use crate::scenario::what_if::{WhatIf, side_of};
 use crate::scenario::{Edit, LoadSource, Scenario, When, apply_edit, parse, rewrite};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use shardlab_base::text::token::Side;
 use shardlab_base::{Duration, Time};
 
 const MAX_UNDO_DEPTH: usize = 200;
@@ -81,8 +83,22 @@ impl Session {
     /// Applies a structured edit to the source.
     pub fn rewrite(&mut self, edit: &Edit<'_>) {
         let end = if self.scenario().is_endless() { self.seek_target() } else { self.end() };
-        let text = apply_edit(&self.text, edit, end);
-        self.edit(&text);
+        // Both runs of a what-if have the same length, seed and faults.
+        if matches!(edit, Edit::End(_) | Edit::Seed(_) | Edit::Nemesis(_)) {
+            return self.edit(&apply_edit(&self.text, edit, end));
+        }
+        self.change_design(&apply_edit(&self.text, edit, end));
+    }
+
+    /// Like `edit`, for a control that has edited the source. During a what-if, the edit applies only
+    /// to the changed run, even if it concerns a statement that both runs had.
+    pub fn change_design(&mut self, text: &str) {
+        match WhatIf::read(self.labs(), &self.text) {
+            Some(open) => {
+                self.edit(&WhatIf { changed: side_of(text, Side::WhatIf), ..open }.to_text())
+            }
+            None => self.edit(text),
+        }
     }
 
     /// The fault list of the scenario's `nemesis` (random fault injection) statements, if any.
@@ -185,8 +201,9 @@ impl Session {
         let expectations_are_last =
             statements.iter().all(|statement| statement.span.start < offset)
                 && expectations.iter().all(|expectation| expectation.span.start >= offset);
-        let offset = offset as usize;
-        if expectations_are_last && text.is_char_boundary(offset) { offset } else { text.len() }
+        // A marker may precede the expectation on its line.
+        let earlier_text = text.get(..offset as usize).filter(|_| expectations_are_last);
+        earlier_text.map_or(text.len(), |earlier| earlier.rfind('\n').map_or(0, |end| end + 1))
     }
 
     /// Removes statements scheduled after the playback position and triggers that have not fired,

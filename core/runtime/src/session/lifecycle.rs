@@ -141,7 +141,6 @@ impl Session {
             revision: 1,
             undo_stack: Vec::new(),
             redo_stack: Vec::new(),
-            branches: Vec::new(),
             checked_histories: None,
             live_verdicts: RefCell::default(),
             history_checker: None,

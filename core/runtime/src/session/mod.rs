@@ -35,11 +35,10 @@
 
 mod actions;
 mod activity;
-mod before_after;
 pub mod benchmark;
-mod branch;
 pub mod build;
 mod client_trouble;
+pub mod comparison;
 pub mod describe;
 mod edit;
 mod events;
@@ -83,6 +82,7 @@ mod warnings;
 pub use crate::scenario::parse::MAX_SOURCE_BYTES;
 pub use crate::scenario::reference::search_reference;
 pub use crate::scenario::rewrite::append_line;
+pub use crate::scenario::what_if::{EarlierAction, WhatIf};
 pub use crate::scenario::{
     Completion, Diagnostic, Edit, Interleavings, LinkError, decode_link, encode_link,
 };
@@ -90,7 +90,6 @@ pub use actions::view_model::{
     ActionEffect, ActionView, Answer, AnswerResult, ClusterCondition, ExecutedCommand, LeaderOutage,
 };
 pub use activity::{ActivityBucket, ActivityView, MachineLoad, TrafficPeriod};
-pub use branch::{Branch, TraceDiff, TraceDiffStatus};
 pub use client_trouble::{ClientTrouble, TroubleCounts};
 pub use edit::{PlannedStatement, with_seed};
 pub use evidence::Measurement;
@@ -138,8 +137,6 @@ pub struct Session {
     /// Earlier versions of `text`, oldest first.
     undo_stack: Vec<String>,
     redo_stack: Vec<String>,
-    /// Saved variants of the scenario.
-    branches: Vec<Branch>,
     /// Linearizability results, computed on demand after the run ends.
     checked_histories: Option<Vec<CheckedHistory>>,
     live_verdicts: RefCell<Option<verdicts::LiveVerdicts>>,

@@ -10,9 +10,9 @@
 //! 10 s to 12 s. If the run ends at 37 s, the cluster must serve about 100 a second from 32 s on,
 //! with a p99 of at most 24 ms. The comparison assumes that the scenario has restored the load.
 
-use super::before_after::Outcomes;
-use super::time_series::{ClusterLatency, TimeSeries};
+use super::time_series::{ClusterLatency, Outcomes, TimeSeries};
 use crate::lab::{Coverage, DynInvariant, ErasedCheckInput, InvariantKind};
+use crate::metric::Merge;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -139,7 +139,7 @@ impl ClusterLatency {
         let first = from.0.div_ceil(width.0);
         let mut outcomes = Outcomes::default();
         for bucket in self.buckets.until(now).iter().skip(first as usize) {
-            outcomes.add(&bucket.total());
+            outcomes.merge(bucket);
         }
         let duration = now.since(Time(first * width.0));
         (duration > Duration::ZERO).then(|| ServiceLevel::new(&outcomes, duration))

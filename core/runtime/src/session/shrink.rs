@@ -115,6 +115,11 @@ impl Shrinker {
     /// Starts from a scenario in which `expectation` fails.
     #[must_use]
     pub fn new(labs: Registry, text: &str, expectation: &str) -> Self {
+        let changed_run = super::WhatIf::read(labs, text).map(|what_if| {
+            let [_, changed] = what_if.with_written_faults(labs);
+            changed
+        });
+        let text = changed_run.as_deref().unwrap_or(text);
         // The time that stands in for `end never` would change with the statements.
         let scenario = parse(labs, text).scenario;
         let end = scenario.finite_end();

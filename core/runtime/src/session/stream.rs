@@ -1,16 +1,16 @@
 //! Reads a trace of any length in order, in constant memory.
 //!
-//! An export or a comparison needs every event, and reading them through the cache would evict the
+//! An export needs every event, and reading them through the cache would evict the
 //! ones that the views need. An [`EventStream`] instead owns a session, and simulates one step
 //! whenever its reader has used up the events of the previous step.
 //!
-//! A stream need not start at zero. For example, to compare a run with a branch that adds a crash
-//! in minute 20, it starts from the run's last checkpoint before that crash.
+//! A stream need not start at zero. For example, to export the events from minute 20 on, it starts
+//! from the run's last checkpoint before them.
 
 use super::run::Run;
 use super::{EventView, Limits, Session};
 use crate::scenario::end::MAX_END;
-use crate::scenario::{Edit, apply_edit, parse};
+use crate::scenario::{Edit, apply_edit};
 
 /// A simulation that hands out its events as it produces them.
 #[derive(Debug)]
@@ -42,23 +42,16 @@ impl EventStream {
     /// Streams the run of `session` from event `first_seq` on. Later edits do not affect the stream.
     #[must_use]
     pub fn replay(session: &Session, first_seq: u32) -> Self {
-        Self { next_seq: first_seq, ..Self::of_variant(session, &session.text, first_seq) }
-    }
-
-    /// Streams the run of `text`, skipping up to `max_skipped` events that it shares with `session`.
-    pub(super) fn of_variant(session: &Session, text: &str, max_skipped: u32) -> Self {
         // An endless session computes only as far as it is played, and nobody plays this one. Its
         // `end never` is therefore replaced by the latest end that a scenario can have.
-        let is_endless = session.script.limits.allows_endless
-            && parse(session.labs(), text).scenario.is_endless();
+        let (text, is_endless) = (session.text(), session.script.is_endless());
         let finite_text = is_endless.then(|| apply_edit(text, &Edit::End(MAX_END), MAX_END));
         let mut stream = Self::new(session.open_sibling(finite_text.as_deref().unwrap_or(text)));
         stream.session.script.limits.trace_chunks = Limits::LONG_BATCH.trace_chunks;
-        if let Some(checkpoint) = shared_checkpoint(session, &stream.session, max_skipped) {
+        if let Some(checkpoint) = shared_checkpoint(session, &stream.session, first_seq) {
             stream.session.timeline.skip_to(checkpoint);
-            stream.next_seq = checkpoint.event_count();
         }
-        // A variant shares most statements, so it probably needs the limit lifted too.
+        stream.next_seq = first_seq;
         if session.timeline.is_time_limit_lifted() {
             stream.session.lift_time_limit();
         }
@@ -101,11 +94,7 @@ impl EventStream {
     }
 
     /// Returns the session once event `seq` is in its cache, and deducts the work from `budget`.
-    pub(super) fn simulate_through(
-        &mut self,
-        seq: u32,
-        budget: &mut u32,
-    ) -> Result<&Session, StreamStatus> {
+    fn simulate_through(&mut self, seq: u32, budget: &mut u32) -> Result<&Session, StreamStatus> {
         loop {
             let is_starting = self.session.startup_progress().is_some();
             if !is_starting && self.session.trace().get(seq).is_some() {

@@ -11,7 +11,6 @@
 
 use super::Session;
 use super::activity::ClusterActivity;
-use super::before_after::{OutcomeBucket, Outcomes};
 use super::fault_intervals::FaultTracker;
 use super::recovery::Disturbances;
 use super::view_model::{
@@ -29,8 +28,6 @@ use shardlab_sim::{Event, Fault, World};
 
 /// The most buckets in a chart. Each needs enough samples for percentiles.
 const CHART_BUCKETS: usize = 128;
-/// The number of faults at which `before_after` can split the run exactly.
-const MAX_CUTS: usize = 16;
 
 pub(super) type ChartBuckets<B> = TimeBuckets<B, CHART_BUCKETS>;
 
@@ -45,8 +42,6 @@ pub(super) struct TimeSeries {
     /// Indexed by node. Empty for a node that holds no data.
     loads: Vec<ChartBuckets<LoadCell>>,
     pub(super) faults: Rc<FaultTracker>,
-    /// The times of the first faults, in order. `before_after` defines *cut*.
-    cuts: Vec<Time>,
     last_delivery: Option<Delivery>,
 }
 
@@ -64,6 +59,24 @@ struct PendingOperation {
     was_retried: bool,
 }
 
+/// The operations that finished during some period.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Outcomes {
+    /// The latencies of the successful operations.
+    pub(super) latencies: Histogram,
+    pub(super) failed: u64,
+    /// The requests that arrived minus those that ended. Only an open loop counts its arrivals.
+    pub(super) backlog_growth: i64,
+}
+
+impl Merge for Outcomes {
+    fn merge(&mut self, other: &Self) {
+        self.latencies.merge(&other.latencies);
+        self.failed += other.failed;
+        self.backlog_growth += other.backlog_growth;
+    }
+}
+
 /// The latencies and failures of one cluster's client operations.
 #[derive(Clone, Debug, Default)]
 pub struct ClusterLatency {
@@ -72,7 +85,7 @@ pub struct ClusterLatency {
     pub(super) overall: Histogram,
     /// Operations that succeeded only after a retry.
     retried: u64,
-    pub(super) buckets: ChartBuckets<Rc<OutcomeBucket>>,
+    pub(super) buckets: ChartBuckets<Rc<Outcomes>>,
     pub(super) disturbances: Disturbances,
 }
 
@@ -165,8 +178,7 @@ impl TimeSeries {
         if attempt.is_none() && backlog_growth == 0 {
             return;
         }
-        let last_cut = self.cuts.last().copied().unwrap_or(Time::ZERO);
-        let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(event.at)).segment_mut(last_cut);
+        let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(event.at));
         outcomes.backlog_growth += backlog_growth;
         let Some(attempt) = attempt else { return };
         let AttemptOutcome::Succeeded(latency) = attempt else {
@@ -197,8 +209,7 @@ impl TimeSeries {
     ) {
         let Some(activity) = self.activity.get_mut(cluster) else { return };
         let cluster = get_or_grow(&mut self.clusters, cluster);
-        let last_cut = self.cuts.last().copied().unwrap_or(Time::ZERO);
-        let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(now)).segment_mut(last_cut);
+        let outcomes = Rc::make_mut(cluster.buckets.bucket_mut(now));
         outcomes.failed += failed;
         if !completed.is_empty() {
             cluster.disturbances.first_success_at.get_or_insert(now);
@@ -227,22 +238,6 @@ impl TimeSeries {
                 cluster.pending.retain(|(client, _), _| *client != event.node);
             }
         }
-    }
-
-    /// Keeps the operations that finish from `now` on apart from earlier ones.
-    pub(super) fn cut_at(&mut self, now: Time) {
-        if self.cuts.len() < MAX_CUTS && self.cuts.last() != Some(&now) {
-            self.cuts.push(now);
-        }
-    }
-
-    /// The latest time up to `time` at which the operations until `now` can be divided exactly.
-    pub(super) fn segment_start(&self, time: Time, now: Time) -> Time {
-        if time >= now {
-            return now;
-        }
-        let bucket_start = Time(time.0 - time.0 % bucket_width_at(now).0);
-        self.cuts.iter().copied().filter(|cut| *cut <= time).fold(bucket_start, Time::max)
     }
 
     /// A node's load per bucket; empty if it never had any.
@@ -351,8 +346,7 @@ impl Session {
                 continue;
             }
             let attempt_timeout = spec.common.timeouts.attempt;
-            let buckets: Vec<Outcomes> =
-                latency.buckets.until(now).iter().map(|bucket| bucket.total()).collect();
+            let buckets = latency.buckets.until(now);
             let histograms = || buckets.iter().map(|bucket| &bucket.latencies);
             views.push(LatencyView {
                 cluster,
@@ -402,7 +396,7 @@ impl Session {
 }
 
 /// p50, p99 and p99.9; `None` for an empty histogram.
-pub(super) fn percentiles(histogram: &Histogram) -> Option<[Duration; 3]> {
+fn percentiles(histogram: &Histogram) -> Option<[Duration; 3]> {
     (histogram.sample_count() > 0)
         .then(|| [500, 990, 999].map(|per_mille| histogram.quantile(per_mille)))
 }

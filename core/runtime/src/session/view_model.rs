@@ -441,32 +441,6 @@ pub struct LatencyView {
     pub closed_loop: bool,
 }
 
-/// A cluster's operation statistics before and after a chosen time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct BeforeAfterView {
-    pub name: String,
-    /// The start of `before`, rounded to the resolution of the data.
-    pub from: Time,
-    /// The chosen time, rounded likewise.
-    pub split: Time,
-    /// Operations completed before that time.
-    pub before: PeriodStats,
-    /// Operations completed between that time and the frontier.
-    pub after: PeriodStats,
-}
-
-/// Operation statistics for part of a run.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct PeriodStats {
-    pub duration: Duration,
-    pub completed: u64,
-    /// Operations that got no response.
-    pub failed: u64,
-    pub mean_latency: Duration,
-    /// p50, p99 and p99.9; `None` without any response.
-    pub percentiles: Option<[Duration; 3]>,
-}
-
 /// An interval during which some node was down, paused, partitioned or slowed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct FaultInterval {
@@ -507,14 +481,4 @@ pub struct NodeLoadSeries {
     pub name: String,
     /// One cell per time bucket.
     pub cells: Vec<LoadCell>,
-}
-
-/// The first event that differs between two runs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct TraceDivergence {
-    pub seq: u32,
-    /// The event in this run; `None` if the run ended earlier.
-    pub ours: Option<EventView>,
-    /// The event in the other run; `None` if that run ended earlier.
-    pub theirs: Option<EventView>,
 }

@@ -5,13 +5,12 @@
 //!
 //! `trace_hash()` identifies a run's events, `lanes()` returns the contents of the timeline, and
 //! `verdicts()` the results of the `expect` lines. `insert_statement` schedules a command at the
-//! cursor. `fork` saves the scenario as a branch to which `switch_branch` returns.
+//! cursor.
 
 use shardlab::LABS;
 use shardlab::session::*;
 
 mod admin_commands;
-mod before_after;
 mod bounded_work;
 mod disks;
 mod edits;
@@ -36,6 +35,7 @@ mod timeline;
 mod verdicts;
 mod views;
 mod warnings;
+mod what_if;
 
 /// Metric values are fixed-point numbers in millionths.
 const METRIC_SCALE: i64 = 1_000_000;
@@ -155,26 +155,6 @@ fn causal_chains_are_time_ordered() {
     assert!(longest > 5);
 }
 
-/// Compares the session's trace with that of the scenario `text`, 50 events at a time.
-fn compare(session: &Session, text: &str) -> TraceDiffStatus {
-    let mut comparison = TraceDiff::new(session, text);
-    let mut statuses = (0..100_000).map(|_| comparison.step(session, 50));
-    statuses
-        .find(|status| !matches!(status, TraceDiffStatus::InProgress(_)))
-        .expect("comparison should finish")
-}
-
-#[test]
-fn comparison_waits_for_incomplete_run() {
-    let (mut session, other) = (Session::open(LABS, SCENARIO), format!("{SCENARIO}\n"));
-    session.compute(100);
-    let mut comparison = TraceDiff::new(&session, &other);
-    let last = (0..50).fold(TraceDiffStatus::Identical, |_, _| comparison.step(&session, 50));
-    // `InProgress` holds the number of matching events: here, all that have been simulated.
-    assert_eq!(last, TraceDiffStatus::InProgress(session.event_count()));
-    assert_eq!(compare(&run_to_end(SCENARIO), &other), TraceDiffStatus::Identical);
-}
-
 #[test]
 fn long_seek_reports_progress_and_can_be_cancelled() {
     let seek_target = Time(5_000_000);
@@ -214,35 +194,6 @@ fn stepping_abandons_a_pending_seek() {
         session.compute(1_000);
         assert_eq!(session.seek_target(), after_step);
     }
-}
-
-#[test]
-fn fork_comparison_finds_first_difference() {
-    let mut session = run_to_end(SCENARIO);
-    session.seek(Time(1_500_000));
-    session.fork();
-    assert_eq!(compare(&session, SCENARIO), TraceDiffStatus::Identical);
-    session.insert_statement("crash n1");
-    while !session.compute(1_000) {}
-    let TraceDiffStatus::Diverged(difference) = compare(&session, SCENARIO) else {
-        panic!("the runs should diverge")
-    };
-    // `ours` is the first differing event in `session`'s own trace.
-    assert_eq!(
-        difference.ours.map(|event| (event.kind, event.at)),
-        Some(("crashed", Time(1_500_000)))
-    );
-    session.switch_branch(0);
-    assert_eq!(session.text(), SCENARIO);
-}
-
-#[test]
-fn a_swapped_branch_is_named_after_its_new_source() {
-    let mut session = Session::open(LABS, "title Small\nring 3 nodes\n");
-    session.fork();
-    session.edit("title Large\nring 5 nodes\n");
-    session.switch_branch(0);
-    assert!(session.branches()[0].name.starts_with("Large"));
 }
 
 #[test]

@@ -1,11 +1,7 @@
-//! Readers of a trace that is mostly evicted: streams, comparisons and the views at the live edge.
+//! Readers of a trace that is mostly evicted: streams and the views at the live edge.
 
 use shardlab::LABS;
-use shardlab::session::{
-    Duration, EventStream, Limits, NodeId, Session, StreamStatus, Time, TraceDiffStatus,
-};
-
-use super::compare;
+use shardlab::session::{Duration, EventStream, Limits, NodeId, Session, StreamStatus, Time};
 
 const SCENARIO: &str = "raft 3 nodes\nend never\n";
 const SMALL_CACHE: Limits = Limits { trace_chunks: 2, ..Limits::INTERACTIVE };
@@ -36,16 +32,6 @@ fn stream_replays_evicted_events_once() {
         assert_eq!(events, reference.events(first_seq, end - first_seq));
         assert!(stream.session().simulated_event_count() <= u64::from(end));
     }
-}
-
-#[test]
-fn endless_runs_are_compared_in_the_evicted_past() {
-    let session = open_at(180, SMALL_CACHE);
-    let status = compare(&session, &format!("{SCENARIO}at 70s crash n1\n"));
-    let TraceDiffStatus::Diverged(divergence) = status else { panic!("{status:?}") };
-    assert!(divergence.ours.is_some() && !session.is_loading_trace());
-    let crash = divergence.theirs.unwrap();
-    assert_eq!((crash.kind, crash.at), ("crashed", Time(70_000_000)));
 }
 
 #[test]

@@ -133,7 +133,7 @@ impl Traffic {
         Self { max_staleness, ..self }
     }
 
-    /// Drivers with equal seeds generate the same requests for a workload with `from`.
+    /// Drivers with equal seeds generate the same requests for a workload with a rate or `from`.
     #[must_use]
     pub fn with_seed(self, seed: u64) -> Self {
         Self { seed, ..self }
@@ -311,10 +311,7 @@ impl Traffic {
             max_staleness: Unhashed(self.max_staleness),
             workload: Unhashed(Rc::new(spec.workload.clone())),
         });
-        // Requests that were due during a slow set-up arrive late, and their wait counts as
-        // latency. None arrives if the set-up has outlasted the workload's whole duration.
-        let start = spec.start.map_or(cx.now, |start| start.max(self.requested_at));
-        self.pool.start(start, self.seed, cx);
+        self.pool.start(self.requested_at, self.seed, cx);
         self.admin.start_periodic_audits(cx);
         Phase::Running
     }

@@ -14,7 +14,7 @@
 use super::Context;
 use super::client::Client;
 use crate::script::Request;
-use crate::{Origin, Outcome, RequestCost, TrafficEvent};
+use crate::{Origin, Outcome, RequestCost, TrafficEvent, Workload};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
 use shardlab_base::{Duration, Rng, Time, fixed};
 use shardlab_sql::{Reply, SqlError};
@@ -25,6 +25,8 @@ const MAX_QUEUED_REQUESTS: usize = 1_000;
 const MAX_QUEUE_WAIT: Duration = Duration::seconds(5);
 /// By how many the retries of an open loop may outnumber its commits.
 const RETRY_BUDGET: u32 = 200;
+/// Bounds the work of one event after a set-up that has stalled for hours.
+const MAX_SKIPPED_ARRIVALS: u32 = 1_000_000;
 const MICROS_PER_SECOND: u128 = 1_000_000;
 /// A rate is given in millionths of a request per second.
 const MILLION: u128 = 1_000_000;
@@ -38,8 +40,8 @@ pub(super) struct ClientPool {
     /// When each pausing client continues.
     wakeups: BTreeSet<(Time, u32)>,
     queued: VecDeque<Request>,
-    /// With the `from` option, requests have their own random stream, which no result can perturb.
-    /// Every cluster of a scenario then gets the same requests.
+    /// With a fixed rate or the `from` option, requests have their own random stream, which no
+    /// result can perturb. Every cluster then gets the same requests at the same times.
     arrival_rng: Option<Rng>,
     /// The number of requests that `max_requests` still allows.
     remaining_arrivals: u64,
@@ -56,16 +58,36 @@ pub(super) struct ClientPool {
 }
 
 impl ClientPool {
-    /// Starts the arrivals at `start`, which may be in the past.
-    pub(super) fn start(&mut self, start: Time, seed: u64, cx: &mut Context<'_>) {
+    /// Starts the arrivals of a workload that was requested at `requested_at`, and is now set up.
+    ///
+    /// The set-up takes longer in one cluster than in another, which must not shift the arrivals.
+    /// They are therefore always drawn from the same moment on. With `from`, the overdue ones arrive
+    /// late, and their wait counts as latency. Otherwise they never arrive.
+    pub(super) fn start(&mut self, requested_at: Time, seed: u64, cx: &mut Context<'_>) {
         let spec = &cx.generator.spec;
+        let origin = spec.start.map_or(requested_at, |from| from.max(requested_at));
+        let start = if spec.start.is_some() { origin } else { cx.now };
+        let has_own_stream = spec.start.is_some() || spec.rate_millionths.is_some();
         self.idle = (1..=spec.clients).collect();
         self.remaining_arrivals = spec.max_requests.unwrap_or(u64::MAX);
         self.deadline = spec.duration.map(|duration| start + duration);
-        self.arrival_rng = spec.start.map(|_| Rng::derive(seed, start.0));
+        self.arrival_rng = has_own_stream.then(|| Rng::derive(seed, origin.0));
         // Attempt numbers are stored in rows as versions. Counting on from the time in microseconds
         // keeps them apart from the versions that an earlier driver has left in the tables.
         self.last_txn = self.last_txn.max(cx.now.0);
+        self.schedule_arrival(origin, cx);
+        for _ in 0..MAX_SKIPPED_ARRIVALS {
+            let Some(missed) = self.next_arrival.filter(|time| *time < start) else { return };
+            self.schedule_arrival(missed, cx);
+            // A missed request uses up its unique IDs too, so that later ones have the same in every
+            // cluster. YCSB's reads, however, assume that all earlier keys exist.
+            let workload = &cx.generator.spec.workload;
+            let sequence = self.sequences.entry(workload.dataset()).or_default();
+            let mut unused = *sequence;
+            let sequence =
+                if matches!(workload, Workload::Ycsb { .. }) { &mut unused } else { sequence };
+            cx.generator.draw(missed, sequence, self.arrival_rng.as_mut().unwrap_or(cx.rng));
+        }
         self.schedule_arrival(start, cx);
     }
 

@@ -3,13 +3,11 @@
 //!
 //! - `stage`, `sheet` and `legend` draw the clusters, and `inspector` describes the selected item.
 //! - `playback_controls` and `timeline` move through the run, and `strip` plots its traffic.
-//! - `results` sums up the run, with the help of `scorecard`, `load` and `before_after`. `metrics`
+//! - `results` sums up the run, with the help of `scorecard` and `load`. `metrics`
 //!   lists every measurement, and `comparison` chooses those by which clusters are ranked.
-//! - `branches` compares the run with a saved one. `variants` reruns it in a web worker: with other
+//! - `what_if` compares the run with a changed one. `variants` reruns it in a web worker: with other
 //!   seeds for `seed_variance`, and with other values of a parameter for `curves`.
 
-pub mod before_after;
-pub mod branches;
 pub mod closeups;
 pub mod comparison;
 pub mod curves;
@@ -26,3 +24,4 @@ pub mod stage;
 pub mod strip;
 pub mod timeline;
 pub mod variants;
+pub mod what_if;

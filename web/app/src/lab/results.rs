@@ -1,15 +1,14 @@
 //! The results view: a one-sentence summary of a run, followed by the charts that support it.
 //!
 //! `model` collects the measurements, and `headline` chooses the sentence. `requests` plots the
-//! latency and throughput of client requests, and `bars` compares the clusters. `overlay` adds
-//! another run to the charts. This file decides which of them a scenario gets, and in what order.
+//! latency and throughput of client requests, and `bars` compares the clusters. This file
+//! decides which of them a scenario gets, and in what order.
 //!
 //! `comparison` defines the *primary* metrics, and the crate root defines the other terms.
 
 pub mod bars;
 pub mod headline;
 pub mod model;
-pub mod overlay;
 pub mod requests;
 mod stats;
 pub mod time_series;
@@ -19,10 +18,8 @@ use leptos::prelude::*;
 use self::bars::ClusterComparison;
 use self::headline::Headline;
 use self::model::RunResults;
-use self::overlay::OverlayPicker;
 use self::requests::{LatencyCharts, RequestPlots};
 use self::time_series::TimeSeriesCharts;
-use super::before_after::BeforeAfter;
 use super::curves::ParameterSweepResults;
 use super::load::LoadHeatMap;
 use super::scorecard::Scorecard;
@@ -35,7 +32,7 @@ use shardlab_ui::views::chart::Chart;
 #[component]
 pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let results = RunResults::watch(player);
-    let RunResults { overlay, cluster_names, primary, .. } = results;
+    let RunResults { cluster_names, primary, .. } = results;
     let plots = RequestPlots::watch(results);
     let RequestPlots { has_requests, has_enough_samples, .. } = plots;
     let has_simulated_nodes = player.watch_text(|session| {
@@ -78,9 +75,6 @@ pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
             <Show when=move || is_comparison.get()><ClusterComparison results variance /></Show>
             <Show when=move || has_enough_samples.get() && bars_first.get()>
                 <LatencyCharts player plots />
-            </Show>
-            <Show when=move || has_enough_samples.get() || overlay.with(Option::is_some)>
-                <OverlayPicker player overlay />
             </Show>
             <OtherCharts results plots />
         </div>
@@ -143,7 +137,6 @@ fn OtherCharts(results: RunResults, plots: RequestPlots) -> impl IntoView {
             </Show>
             <TimeSeriesCharts player />
             <LoadHeatMap player revision />
-            <Show when=move || has_enough_samples.get()><BeforeAfter player revision /></Show>
         </div>
     }
 }

@@ -105,9 +105,6 @@ pub fn Stage(
     /// A non-interactive thumbnail without titles or node labels.
     #[prop(optional)]
     thumbnail: bool,
-    /// Accessible name.
-    #[prop(into, default = "Stage".to_owned())]
-    label: String,
 ) -> impl IntoView {
     let stage_ref = NodeRef::<html::Div>::new();
     let size = use_element_size(stage_ref);
@@ -141,7 +138,7 @@ pub fn Stage(
             <svg
                 class="stage-drawing"
                 role=if thumbnail { "img" } else { "group" }
-                aria-label=label.clone()
+                aria-label="Stage"
                 width=move || format_px(width())
                 height=move || format_px(height())
                 on:click=move |_| player.clear_selection()

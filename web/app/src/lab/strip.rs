@@ -1,14 +1,15 @@
 //! The *strip*: throughput, p99 latency and failed requests, drawn on the timeline's axis.
 //!
 //! Each measure has a row, with its value at the playhead beside it. Compared clusters have one
-//! line each, and their legend chooses the cluster whose values are shown. The geometry is in
-//! [`shardlab_layout::strip`].
+//! line each, and their legend chooses the cluster whose values are shown. The earlier run of a
+//! what-if is a dashed line. The geometry is in [`shardlab_layout::strip`].
 
 use leptos::prelude::*;
 use shardlab_layout::palette::hue_color;
 
 use super::timeline::actions::watch_actions;
 use super::timeline::coarse_time;
+use super::what_if::WhatIfState;
 use shardlab_layout::point::format_px;
 use shardlab_layout::strip::{self, Bucket, Curve, MAX_PERIOD_MICROS, Measure, ROW_HEIGHT, Sample};
 use shardlab_layout::timeline::TimeScale;
@@ -62,6 +63,10 @@ pub(crate) fn samples(player: Player, cluster: usize, scale: TimeScale) -> Vec<S
     // The first sample needs a whole period before it.
     let from = Time((scale.start as u64).saturating_sub(2 * MAX_PERIOD_MICROS));
     let activity = player.read(|session| session.activity(cluster, from, Time(scale.end as u64)));
+    samples_of(activity.buckets, scale)
+}
+
+fn samples_of(buckets: Vec<ActivityBucket>, scale: TimeScale) -> Vec<Sample> {
     let to_layout = |bucket: ActivityBucket| Bucket {
         from: bucket.from,
         until: bucket.until,
@@ -74,7 +79,7 @@ pub(crate) fn samples(player: Player, cluster: usize, scale: TimeScale) -> Vec<S
         p99: bucket.p99,
         is_saturated: bucket.is_saturated,
     };
-    let buckets: Vec<Bucket> = activity.buckets.into_iter().map(to_layout).collect();
+    let buckets: Vec<Bucket> = buckets.into_iter().map(to_layout).collect();
     strip::samples(&buckets, scale)
 }
 
@@ -92,7 +97,8 @@ fn lab_measure(session: &Session) -> Option<Measure> {
 pub struct Traffic {
     scale: Memo<TimeScale>,
     clusters: Memo<Vec<PlottedCluster>>,
-    /// The visible samples of each of `clusters`.
+    /// The visible samples of each of `clusters`, followed by those of the chosen one's earlier run
+    /// if there is a what-if.
     samples: Memo<Vec<Vec<Sample>>>,
     /// The scenario's index of the cluster that was last pressed in the legend.
     pressed: RwSignal<usize>,
@@ -105,16 +111,28 @@ impl Traffic {
     pub fn watch(player: Player, scale: Memo<TimeScale>) -> Self {
         let clusters = player.watch_whole_run(plotted_clusters);
         let actions = watch_actions(player);
+        let (pressed, what_if) = (RwSignal::new(0), use_context::<WhatIfState>());
+        let earlier_buckets = Memo::new(move |_| {
+            let clusters = clusters.read();
+            let chosen = clusters.iter().find(|cluster| cluster.index == pressed.get());
+            let name = &chosen.or(clusters.first())?.name;
+            what_if?.with_earlier_run(|run| {
+                let earlier = run.clusters.iter().find(|cluster| cluster.name == *name);
+                earlier.map(|cluster| cluster.buckets.clone())
+            })?
+        });
         let samples = Memo::new(move |_| {
             player.run_revision.track();
             let scale = scale.get();
             let first_action = actions.read().first().map_or(Time::NEVER, |action| action.at);
-            let visible = |cluster: &PlottedCluster| {
-                let mut visible = samples(player, cluster.index, scale);
-                strip::mark_start_up(&mut visible, first_action);
-                visible
-            };
-            clusters.with(|clusters| clusters.iter().map(visible).collect::<Vec<_>>())
+            let mut all = Vec::from_iter(
+                clusters.read().iter().map(|cluster| samples(player, cluster.index, scale)),
+            );
+            all.extend(earlier_buckets.get().map(|buckets| samples_of(buckets, scale)));
+            for samples in &mut all {
+                strip::mark_start_up(samples, first_action);
+            }
+            all
         });
         let measures = Memo::new(move |_| {
             player.text.track();
@@ -129,14 +147,7 @@ impl Traffic {
             measures.extend(has_duplicates.then_some(Measure::DuplicateIds));
             measures
         });
-        Self {
-            scale,
-            clusters,
-            samples,
-            pressed: RwSignal::new(0),
-            measures,
-            pressed_measure: RwSignal::new(None),
-        }
+        Self { scale, clusters, samples, pressed, measures, pressed_measure: RwSignal::new(None) }
     }
 
     pub fn exists(self) -> bool {
@@ -145,6 +156,12 @@ impl Traffic {
 
     pub fn is_comparison(self) -> bool {
         self.clusters.with(Vec::len) > 1
+    }
+
+    /// The position of the earlier run in `samples`, if there is one.
+    fn earlier(self) -> Option<usize> {
+        Some(self.clusters.with(Vec::len))
+            .filter(|position| *position < self.samples.with(Vec::len))
     }
 
     /// The only row that a phone has room to plot. By default it is the lab's own.
@@ -232,6 +249,12 @@ pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
         let is_visible = traffic.scale.get().contains(now);
         traffic.samples.with(|all| strip::sample_at(all.get(chosen)?, now)).filter(|_| is_visible)
     });
+    let earlier = Memo::new(move |_| {
+        let (now, earlier) = (coarse_time(player), traffic.earlier()?);
+        let all = traffic.samples.read();
+        let is_compared = traffic.scale.get().contains(now) && strip::covers(&all[earlier], now);
+        strip::sample_at(&all[earlier], now).filter(|_| is_compared)
+    });
     let is_slow = Memo::new(move |_| {
         let (sample, chosen) = (current.get(), traffic.chosen());
         let all = traffic.samples.read();
@@ -257,6 +280,7 @@ pub fn StripValues(player: Player, traffic: Traffic) -> impl IntoView {
                 </dt>
                 <dd class:alarming=is_alarming class:degraded=is_degraded
                     data-note=move || is_catching_up().then_some("catching up")>
+                    {move || earlier.get().map(|sample| view! { <small>"was "{measure.readout(Some(sample))}</small> })}
                     {move || measure.readout(current.get())}
                 </dd>
             </div>
@@ -294,11 +318,12 @@ struct ClusterCurve {
     curve: Curve,
     color: String,
     is_chosen: bool,
+    is_earlier: bool,
 }
 
 fn cluster_curve(state: ReadSignal<ClusterCurve>) -> AnyView {
     view! {
-        <g class:chosen=move || state.read().is_chosen
+        <g class:chosen=move || state.read().is_chosen class:earlier=move || state.read().is_earlier
             style=("--hue", move || state.read().color.clone())>
             <path class="strip-area" d=move || state.read().curve.area.clone()></path>
             <path class="strip-line" d=move || state.read().curve.line.clone()></path>
@@ -319,14 +344,20 @@ fn row(traffic: Traffic, measure: Measure) -> impl IntoView {
         let (clusters, chosen) = (traffic.clusters.get(), traffic.chosen());
         let styled = |(position, curve): (usize, Curve)| {
             let color = clusters.get(position).map_or_default(PlottedCluster::color);
-            ClusterCurve { curve, color, is_chosen: position == chosen }
+            ClusterCurve {
+                curve,
+                color,
+                is_chosen: position == chosen,
+                is_earlier: position >= clusters.len(),
+            }
         };
         plot.get().curves.into_iter().enumerate().map(styled).collect::<Vec<_>>()
     };
     let label_at = move || plot.read().offered_end.unwrap_or_default();
     let label_fits = move || {
         let last_x = traffic.scale.get().width - OFFERED_LABEL_WIDTH;
-        plot.with(|plot| plot.offered_end.is_some_and(|end| end.x <= last_x))
+        traffic.earlier().is_none()
+            && plot.with(|plot| plot.offered_end.is_some_and(|end| end.x <= last_x))
     };
     let view_box =
         move || format!("0 0 {} {}", format_px(traffic.scale.get().width), format_px(ROW_HEIGHT));
@@ -367,6 +398,16 @@ fn plotted_run(session: &Session) -> Option<String> {
 pub fn StripTitle(player: Player) -> impl IntoView {
     let title = player.watch_text(plotted_run);
     move || title.get().map(|text| view! { <p class="strip-title">{text}</p> })
+}
+
+/// Names the two lines of a what-if.
+#[component]
+pub fn WhatIfKey(traffic: Traffic) -> impl IntoView {
+    view! {
+        <Show when=move || traffic.earlier().is_some()>
+            <p class="what-if-key"><span>"before"</span><span>"what if"</span></p>
+        </Show>
+    }
 }
 
 /// Names the lines of compared clusters.

@@ -25,7 +25,7 @@ use self::actions::{Axis, Outages};
 use self::markers::{Marks, annotation_markers};
 use self::verdict_markers::VerdictMarks;
 use self::violations::ViolationMarks;
-use super::strip::{Strip, StripLegend, StripTitle, StripValues, Traffic};
+use super::strip::{Strip, StripLegend, StripTitle, StripValues, Traffic, WhatIfKey};
 use shardlab_layout::point::{Size, format_px};
 use shardlab_layout::timeline::{TimeScale, following_window, growing_axis_end};
 use shardlab_layout::unit;
@@ -158,6 +158,7 @@ pub fn Timeline(
             class:has-strip=move || traffic.exists()>
             <Show when=move || traffic.exists()><StripTitle player /></Show>
             <Show when=move || traffic.is_comparison()><StripLegend traffic /></Show>
+            <WhatIfKey traffic />
             <div class="timeline-names">
                 <Show when=move || is_expanded.get()><LaneNames player /></Show>
                 <Show when=move || traffic.exists()><StripValues player traffic /></Show>

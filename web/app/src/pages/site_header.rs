@@ -13,11 +13,10 @@ struct Section {
     role: &'static str,
 }
 
-const SECTIONS: [Section; 5] = [
+const SECTIONS: [Section; 4] = [
     Section { label: "Learn", route: url::LEARN_ROUTE, role: "learn-link" },
     Section { label: "Playground", route: url::NEW_ROUTE, role: "playground-link" },
     Section { label: "Advisor", route: url::ADVISOR_ROUTE, role: "advisor-link" },
-    Section { label: "Planner", route: url::PLANNER_ROUTE, role: "planner-link" },
     Section { label: "Examples", route: url::EXAMPLES_ROUTE, role: "examples-link" },
 ];
 
@@ -37,8 +36,12 @@ pub fn SiteHeader() -> impl IntoView {
 #[component]
 pub fn SiteNav() -> impl IntoView {
     let current = url::current().encoded_scenario;
+    let section = match current.split('/').next() {
+        Some(url::PLANNER_ROUTE) => Some(url::ADVISOR_ROUTE),
+        first => first,
+    };
     let link = |Section { label, route, role }: Section| {
-        let aria_current = (current.split('/').next() == Some(route)).then_some("page");
+        let aria_current = (section == Some(route)).then_some("page");
         view! { <a href=url::href(route) data-role=role aria-current=aria_current>{label}</a> }
     };
     let links = SECTIONS.map(link);
@@ -51,6 +54,18 @@ pub fn SiteNav() -> impl IntoView {
             </button>
         </nav>
     }
+}
+
+/// The advisor's two steps, of which the capacity planner is the first. `current` is a route.
+#[component]
+pub fn AdvisorSteps(current: &'static str) -> impl IntoView {
+    let steps =
+        [("Do I need to shard?", url::PLANNER_ROUTE), ("How should I shard?", url::ADVISOR_ROUTE)];
+    let item = |(question, route): (&'static str, &'static str)| {
+        let aria_current = (route == current).then_some("step");
+        view! { <li><a href=url::href(route) aria-current=aria_current>{question}</a></li> }
+    };
+    view! { <nav class="advisor-steps" aria-label="Steps of the advisor"><ol>{steps.map(item)}</ol></nav> }
 }
 
 /// Saves the whole site in the browser. `static/shell/offline.js` handles the button.

@@ -121,7 +121,7 @@ pub fn LatestAction(player: Player) -> impl IntoView {
 }
 
 /// Prevents a line break after a number, as in "207 ms". Copied text keeps its ordinary spaces.
-fn keep_units_attached(sentence: &str) -> AnyView {
+pub(crate) fn keep_units_attached(sentence: &str) -> AnyView {
     let word_view = |word: &str| {
         let is_number =
             word.starts_with(|first: char| first.is_ascii_digit()) && word.ends_with(' ');

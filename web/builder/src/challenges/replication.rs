@@ -1,8 +1,9 @@
 //! The challenges of the playgrounds that replicate by quorums or by Raft.
 
 use super::Condition::{AtLeast, EndsAtLeast, Grows, GrowsAtMost};
-use super::Quantity::{Completed, MachinesDown, Metric, Partitions};
-use super::{Challenge, Phase, at, majority};
+use super::Quantity::{Completed, Custom, MachinesDown, Metric, Partitions};
+use super::{Challenge, Phase, Quantity, at, majority};
+use shardlab_runtime::lab::DataCounts;
 
 const QUORUM_TRAFFIC: &str = "change-traffic web: 100/s, 50% get 50% put";
 const WEAK_LEVELS: &str = "consistency read ONE, write ONE";
@@ -11,6 +12,13 @@ const RAFT_TRAFFIC: &str = "change-traffic web: 10/s, 4 clients";
 
 const STALE_READ: Phase =
     Phase { awaits: "a stale read", seconds: 0, conditions: &[Grows(Metric("stale-reads"), 1.0)] };
+/// The acknowledged writes that last-write-wins has discarded in favor of earlier ones.
+const DISCARDED_WRITES: Quantity = Custom(|sample| {
+    let cluster = sample.source.metrics.clusters().first();
+    cluster.map_or(0.0, |cluster| cluster.lab.data_counts(DataCounts::default()).lost_writes as f64)
+});
+const LOST_WRITE: Phase =
+    Phase { awaits: "a discarded write", seconds: 0, conditions: &[Grows(DISCARDED_WRITES, 1.0)] };
 const SERVING: Phase = Phase {
     awaits: "“Heal all”, then a successful request",
     seconds: 1,
@@ -23,7 +31,7 @@ const HAS_ELECTED: Phase = Phase {
     conditions: &[AtLeast(Metric("elections"), 1.0)],
 };
 
-pub(crate) const CASSANDRA: &[Challenge] = &[CAUSE_STALE_READ, STOP_STALE_READS, LOSE_QUORUM];
+pub(crate) const CASSANDRA: &[Challenge] = &[LOSE_WRITE, STOP_LOSING_WRITES, LOSE_QUORUM];
 pub(crate) const QUORUM: &[Challenge] = &[CAUSE_STALE_READ, STOP_STALE_READS, DELIVER_HINTS];
 
 const CAUSE_STALE_READ: Challenge = Challenge {
@@ -51,6 +59,32 @@ const STOP_STALE_READS: Challenge = Challenge {
         },
     ],
     demonstration: |_| vec![at(0, WEAK_LEVELS), at(0, QUORUM_TRAFFIC), at(3_000, MAJORITY_LEVELS)],
+    cure_len: 1,
+};
+
+const LOSE_WRITE: Challenge = Challenge {
+    title: "Lose an acknowledged write",
+    hint: "Press Skew clock, and set a client's clock ahead. Its writes then override later ones.",
+    goal: &[LOST_WRITE],
+    demonstration: |_| vec![at(0, "skew web1 1s"), at(0, QUORUM_TRAFFIC)],
+    cure_len: 0,
+};
+
+const STOP_LOSING_WRITES: Challenge = Challenge {
+    title: "Stop losing writes",
+    hint: "No quorum helps, so press Heal all. The losses end only once the other clocks have \
+           passed the timestamps that the wrong one gave out.",
+    goal: &[
+        LOST_WRITE,
+        Phase {
+            awaits: "“Heal all”, then 3 s without a loss",
+            seconds: 3,
+            conditions: &[GrowsAtMost(DISCARDED_WRITES, 0.0), Grows(Completed, 100.0)],
+        },
+    ],
+    demonstration: |_| {
+        vec![at(0, "skew web1 1s"), at(0, QUORUM_TRAFFIC), at(3_000, "skew web1 -1s")]
+    },
     cure_len: 1,
 };
 

@@ -105,6 +105,24 @@ pub fn past(session: &Session) -> Past {
     Past::new(session.scenario(), session.seek_target().max(EARLIEST_CHANGE))
 }
 
+/// Like [`past`], for the settings with which the run begins.
+#[must_use]
+pub fn start(session: &Session) -> Past {
+    Past::new(session.scenario(), EARLIEST_CHANGE)
+}
+
+/// The settings that a what-if can change from the `start` of the run, which are those in the form.
+#[must_use]
+pub fn initial_settings(start: &Past, text: &str) -> Vec<Setting> {
+    let form = start.sections(text);
+    let is_in_form = |setting: &Setting| {
+        let section = form.iter().find(|section| section.id == setting.section);
+        section.is_some_and(|section| control(section, setting.control.label).is_some())
+    };
+    let initial = settings(start, text).into_iter().filter(is_in_form);
+    initial.map(|setting| Setting { reruns: true, ..setting }).collect()
+}
+
 /// The settings to show, from top to bottom.
 #[must_use]
 pub fn settings(past: &Past, text: &str) -> Vec<Setting> {

@@ -9,3 +9,4 @@ mod pictures;
 mod presets;
 mod quick;
 mod sharded_presets;
+mod what_if;

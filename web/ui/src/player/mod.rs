@@ -138,16 +138,7 @@ impl Player {
     pub fn open(labs: &'static Labs, text: &str) -> Self {
         let limits = Limits { memory: Some(memory::budget()), ..Limits::INTERACTIVE };
         let session = Session::open_with_budget(labs.simulation_registry, text, &EXECUTION_BUDGET);
-        Self::from_session(labs, session.with_limits(limits))
-    }
-
-    /// Opens another scenario that can load the data files attached to this session.
-    #[must_use]
-    pub fn open_with_same_files(self, text: &str) -> Self {
-        Self::from_session(self.labs, self.read(|session| session.open_sibling(text)))
-    }
-
-    fn from_session(labs: &'static Labs, opened: Session) -> Self {
+        let opened = session.with_limits(limits);
         let (now, initial_revision, text) =
             (opened.now().0, opened.revision(), opened.text().to_owned());
         let (progress, halted) = (opened.startup_progress(), opened.halted_at());
@@ -362,6 +353,12 @@ impl Player {
         self.sync_text();
     }
 
+    /// Like [`Self::replace_scenario`], but during a what-if only the changed run gets the edit.
+    pub fn change_design(self, text: &str) {
+        self.mutate(|session| session.change_design(text));
+        self.sync_text();
+    }
+
     /// Applies a structured edit to the scenario.
     pub fn apply_edit(self, edit: &Edit<'_>) {
         self.mutate(|session| session.rewrite(edit));
@@ -490,18 +487,6 @@ impl Player {
             self.text.track();
             self.read(&query)
         })
-    }
-
-    /// Saves the scenario text as a *branch*, which the user can return to after editing.
-    pub fn save_branch(self) {
-        self.mutate(Session::fork);
-        self.notify_run_changed();
-    }
-
-    /// Swaps the scenario text with that of the saved branch at this index.
-    pub fn switch_branch(self, branch_index: u32) {
-        self.mutate(|session| session.switch_branch(branch_index));
-        self.sync_text();
     }
 }
 

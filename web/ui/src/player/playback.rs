@@ -78,8 +78,6 @@ pub struct FrameState {
     lookahead_done: bool,
     /// The fraction of a simulated microsecond carried over to the next frame.
     fractional_micros: f64,
-    /// Another player drives the clock, through [`Player::follow`].
-    is_follower: bool,
     /// Subtracted from the look-ahead budget after late frames.
     lookahead_backoff_ms: f64,
     /// Wall-clock time that has not yet been converted into simulated time.
@@ -191,12 +189,12 @@ impl Player {
         }
     }
 
-    /// Converts the frame's wall-clock time into simulated time, if this player drives the clock.
+    /// Converts the frame's wall-clock time into simulated time.
     fn advance_in_frame(self, state: &mut FrameState, elapsed_ms: f64) {
         // Most browsers send no frames to a hidden tab, but they may also just send fewer.
         let is_waiting =
             document().hidden() || self.read(is_catching_up) || self.is_breakpoint_loading();
-        if !self.playing.get_untracked() || state.is_follower || is_waiting {
+        if !self.playing.get_untracked() || is_waiting {
             state.pending_ms = 0.0;
             return;
         }
@@ -380,9 +378,9 @@ impl Player {
         self.request_frames();
     }
 
-    /// Starts playback, unless another player drives the clock or the session has pending work.
+    /// Starts playback, unless the session has pending work.
     pub fn play_if_ready(self) {
-        if !self.frame_state.get_value().is_follower && !self.read(Session::has_pending_work) {
+        if !self.read(Session::has_pending_work) {
             self.play();
         }
     }
@@ -413,34 +411,6 @@ impl Player {
             session.seek(Time(micros.min(end.0)));
         });
         self.request_frames();
-    }
-
-    /// Synchronizes with `leader`, the player that drives the clock, advancing rather than seeking
-    /// where possible.
-    pub fn follow(self, leader: Self) {
-        let (micros, playing) = (leader.clock.get(), leader.playing.get());
-        // Rerun the calling effect when this player's run halts or resumes.
-        self.halted_at.track();
-        self.frame_state.update_value(|state| state.is_follower = true);
-        if self.playing.get_untracked() != playing {
-            self.playing.set(playing);
-            self.sync_signals();
-        }
-        let now = self.clock.get_untracked();
-        let is_starting_or_seeking = self.read(Session::has_pending_work);
-        if micros == now && !is_starting_or_seeking {
-            return;
-        }
-        self.mutate(|session| {
-            if micros > now && !is_starting_or_seeking {
-                session.advance(Duration(micros - now));
-            } else {
-                session.seek(Time(micros));
-            }
-        });
-        if self.read(|session| session.has_pending_work() || session.is_endless()) {
-            self.request_frames();
-        }
     }
 
     pub fn step_event(self) {

@@ -79,6 +79,8 @@ pub struct InvariantCoverage {
     pub lost_copies: u64,
     /// Acknowledged writes that lost every copy to disk faults; not a violation.
     pub excused_lost_writes: u64,
+    /// Acknowledged writes that an earlier write overrode, because of its higher timestamp.
+    pub discarded_writes: u64,
     /// Times a key was repaired after diverging for at least `MAX_REPLICATION_LAG` (100 ms).
     pub reconverged: u64,
     /// Reads required to observe a delete.

@@ -147,7 +147,8 @@ impl MetricsCollector for QuorumMetrics {
     }
 
     fn data_counts(&self, shared: DataCounts) -> DataCounts {
-        DataCounts { hints: self.hints_stored, ..shared }
+        let lost_writes = shared.lost_writes + self.coverage.discarded_writes;
+        DataCounts { hints: self.hints_stored, lost_writes, ..shared }
     }
 
     /// Sequence number of the trace event that best explains the metric `name`.

@@ -179,7 +179,7 @@ pub const INVARIANTS: &[InvariantDoc] = &[
         help: "an acknowledged write is on as many disks as acknowledged it, and survives while \
                fewer of them fail",
         held: "writes were as durable as their acknowledgements promised",
-        violated: "a write was on fewer disks than its acknowledgement promised",
+        violated: "an acknowledged write was lost, or was on too few disks",
     },
     InvariantDoc {
         keyword: "membership-converged",

@@ -37,7 +37,7 @@ use shardlab_lab_shards::Process;
 use shardlab_lab_shards::configuration::Configuration;
 use shardlab_lab_shards::view::heat::{GridSize, HeatArea, HeatCell, HeatMap, RowRange};
 use shardlab_lab_shards::view::{inspect, view_model};
-use shardlab_runtime::session::{EventView, Session, TraceDiff, TraceDiffStatus};
+use shardlab_runtime::session::{EventView, Session};
 use shardlab_testkit::{events, metric_millionths, run, violations};
 
 use crate::LABS;
@@ -587,23 +587,6 @@ fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
     assert!(
         diagnostics.iter().any(|diagnostic| diagnostic.message.contains("require MVCC")),
         "{diagnostics:?}"
-    );
-}
-
-/// The trace keeps only a summary of each Raft message. The planted bug first changes a group's
-/// bootstrap entry, which the summary omits, so the runs diverge at two events that look equal.
-#[test]
-fn trace_diff_detects_difference_hidden_by_message_summary() {
-    let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";
-    let session = run_checked(text);
-    let mut comparison = TraceDiff::new(&session, &format!("{text}bug lose-dedup\n"));
-    let found = std::iter::repeat_with(|| comparison.step(&session, /* max_events */ 10_000))
-        .find(|status| !matches!(status, TraceDiffStatus::InProgress(_)));
-    let Some(TraceDiffStatus::Diverged(first)) = found else { panic!("{found:?}") };
-    assert_eq!(first.ours, first.theirs);
-    assert!(
-        first.ours.as_ref().is_some_and(|event| event.text.contains("append: g1")),
-        "{first:?}"
     );
 }
 

@@ -9,7 +9,7 @@ use std::cell::Cell;
 
 use shardlab_base::budget::ROW_THRESHOLD;
 use shardlab_base::{Duration, ExecutionBudget, Time};
-use shardlab_runtime::session::{Session, TraceDiff, TraceDiffStatus};
+use shardlab_runtime::session::Session;
 use shardlab_testkit::{files, run_to_end};
 
 use crate::LABS;
@@ -114,11 +114,6 @@ fn only_edits_before_a_halt_clear_it() {
     assert!(
         compute_and_get_peak_rows(&mut session) < ROW_THRESHOLD && is_halted_at_query(&session)
     );
-    // Comparing the trace with another scenario's also stops at the halt.
-    let mut comparison = TraceDiff::new(&session, &expensive_scenario);
-    let mut steps = (0..1_000).map(|_| comparison.step(&session, EVENTS_PER_STEP));
-    let found = steps.find(|status| !matches!(status, TraceDiffStatus::InProgress(_)));
-    assert_eq!(found, Some(TraceDiffStatus::Halted(session.event_count())));
     session.edit(BASE_SCENARIO);
     compute_and_get_peak_rows(&mut session);
     assert_eq!(

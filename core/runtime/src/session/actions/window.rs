@@ -222,7 +222,7 @@ impl Run {
         }
     }
 
-    fn data_counts(&self, cluster: usize) -> DataCounts {
+    pub(in crate::session) fn data_counts(&self, cluster: usize) -> DataCounts {
         let metrics = &self.metrics.clusters()[cluster];
         let ledger = &metrics.common.ledger;
         metrics.lab.data_counts(DataCounts {

@@ -128,10 +128,6 @@ impl Run {
             SimEventKind::Fault(fault) => {
                 self.markers.record_event(event, world, nodes);
                 self.time_series.record_fault(event, fault, world);
-                let last_marker = self.markers.faults.last_until(event.at);
-                if last_marker.is_some_and(|marker| marker.at == event.at) {
-                    self.time_series.cut_at(event.at);
-                }
                 self.track_leaders();
                 if matches!(fault, Fault::Crashed | Fault::Halted) {
                     self.actions.abandon_requests_to(event.node);

@@ -11,8 +11,7 @@
 //! 5. The last caption, if there are too few requests for statistics.
 //! 6. The throughput and latency of the requests.
 //!
-//! With an overlay, the user wants two runs compared, so 2 to 5 are skipped. A scenario with the
-//! tag `design` has a headline of its own, `DesignHeadline`.
+//! A scenario with the tag `design` has a headline of its own, `DesignHeadline`.
 
 use leptos::prelude::*;
 
@@ -71,7 +70,7 @@ fn has_narrow_claims(session: &Session) -> bool {
 
 #[component]
 pub(super) fn Headline(results: RunResults) -> impl IntoView {
-    let RunResults { player, overlay, cluster_names, .. } = results;
+    let RunResults { player, cluster_names, .. } = results;
     let status = RunStatus::watch(player);
     let sentence = Memo::new(move |_| choose_sentence(results, status));
     let is_design = player.watch_text(is_design);
@@ -87,7 +86,7 @@ pub(super) fn Headline(results: RunResults) -> impl IntoView {
     view! {
         <p class="results-summary" data-role="results-summary">
             <Show
-                when=move || is_design.get() && overlay.with(Option::is_none)
+                when=move || is_design.get()
                 fallback=move || move || sentence.get()
             >
                 <DesignHeadline player />
@@ -105,21 +104,16 @@ fn choose_sentence(results: RunResults, status: RunStatus) -> String {
     let expectation_summary =
         summary::summarize_metrics_in_expectations(&primary, &cluster_names, &expected_metrics);
     let has_expectation_summary = !expectation_summary.is_empty();
-    let has_overlay = results.overlay.with(Option::is_some);
     let expected_violation = status.expected_violation.get();
     let input = SummaryInput {
         primary: &primary,
         cluster_names: &cluster_names,
         expectation_metrics: &expected_metrics,
         has_expectation_summary,
-        has_overlay,
         has_expected_violation: expected_violation.is_some(),
     };
     if let Some(lab_summary) = (results.comparison_spec.get().summarize)(&input) {
         return lab_summary;
-    }
-    if has_overlay {
-        return request_sentence(results, status);
     }
     match expected_violation {
         Some(violation) if has_expectation_summary => format!("{violation} {expectation_summary}"),
@@ -133,9 +127,9 @@ fn choose_sentence(results: RunResults, status: RunStatus) -> String {
     }
 }
 
-/// Sums up the client requests of the run, and those of the overlay if there is one.
+/// Sums up the client requests of the run.
 fn request_sentence(results: RunResults, status: RunStatus) -> String {
-    let RunResults { player, overlay, latencies, final_metrics, .. } = results;
+    let RunResults { player, latencies, final_metrics, .. } = results;
     let cluster_stats = latencies.with(|latencies| {
         final_metrics.with(|metrics| request_stats_by_cluster(latencies, metrics))
     });
@@ -144,7 +138,6 @@ fn request_sentence(results: RunResults, status: RunStatus) -> String {
     if let Some(caption) = last_caption(player)
         && request_count < summary::MIN_QUANTILE_SAMPLES
         && status.all_passed.get()
-        && overlay.with(Option::is_none)
     {
         return caption;
     }
@@ -152,11 +145,7 @@ fn request_sentence(results: RunResults, status: RunStatus) -> String {
     if !status.is_ready.get() && cluster_stats.len() > 1 {
         return "Measuring…".to_owned();
     }
-    let sentence = summary::summarize_requests(&cluster_stats);
-    overlay.with(|overlay| match overlay {
-        Some(overlay) => overlay.extend_summary(sentence),
-        None => sentence,
-    })
+    summary::summarize_requests(&cluster_stats)
 }
 
 fn last_caption(player: Player) -> Option<String> {

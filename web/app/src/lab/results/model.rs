@@ -2,7 +2,6 @@
 
 use leptos::prelude::*;
 
-use super::overlay::OverlayRun;
 use crate::lab::comparison::{compare_metrics, select_comparison_spec};
 use crate::panels::evidence::claimed_metrics;
 use shardlab_layout::comparison::ComparedMetric;
@@ -16,9 +15,7 @@ pub struct RunResults {
     pub(super) player: Player,
     /// Changes whenever more of the run has been simulated.
     pub(super) revision: RwSignal<u64>,
-    /// The other run that the user has chosen to show in the same charts.
-    pub(super) overlay: RwSignal<Option<OverlayRun>>,
-    /// The request counts and latencies of each cluster, without those of the overlay.
+    /// The request counts and latencies of each cluster.
     pub(super) latencies: Memo<Vec<LatencyView>>,
     pub(super) comparison_spec: Memo<&'static ComparisonSpec>,
     pub(super) cluster_names: Memo<Vec<String>>,
@@ -61,7 +58,6 @@ impl RunResults {
         Self {
             player,
             revision,
-            overlay: RwSignal::new(None),
             latencies,
             comparison_spec,
             cluster_names,

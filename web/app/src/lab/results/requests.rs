@@ -1,7 +1,7 @@
 //! The charts of client requests: latency, throughput and failures over time, and the cumulative
 //! distribution (CDF) of latency.
 //!
-//! Each cluster is one line, and so is each cluster of an overlaid run. The charts over time shade
+//! Each cluster is one line. The charts over time shade
 //! the periods in which a fault is active, and the range of values that an expectation allows.
 
 use leptos::prelude::*;
@@ -41,8 +41,7 @@ pub struct RequestPlots {
 
 impl RequestPlots {
     pub(super) fn watch(results: RunResults) -> Self {
-        let RunResults { player, revision, cluster_names, .. } = results;
-        let clusters = Memo::new(move |_| latencies_with_overlay(results));
+        let RunResults { player, revision, cluster_names, latencies: clusters, .. } = results;
         // The start and end of each fault. One that has not healed lasts until the frontier.
         let faults = Memo::new(move |_| {
             revision.track();
@@ -60,7 +59,7 @@ impl RequestPlots {
             cluster_names.with(|names| expectation_bands(player, names, metric, scale))
         };
         let latency = Memo::new(move |_| {
-            // A single cluster shows all quantiles, but only the expected range of its p99.
+            // A single cluster shows two quantiles, but only the expected range of its p99.
             let banded = if has_multiple_series.get() { quantile.get() } else { P99_INDEX };
             // The metric for p99.9 is named `p999`.
             let bands = bands_for(&QUANTILES[banded].replace('.', ""), MICROS_PER_SECOND);
@@ -94,16 +93,6 @@ impl RequestPlots {
             has_enough_samples: any_cluster(has_enough_responses),
         }
     }
-}
-
-fn latencies_with_overlay(results: RunResults) -> Vec<LatencyView> {
-    let mut latencies = results.latencies.get();
-    results.overlay.with(|overlay| {
-        if let Some(overlay) = overlay {
-            overlay.extend_latencies(&mut latencies);
-        }
-    });
-    latencies
 }
 
 fn has_failed_requests(stats: &LatencyView) -> bool {
@@ -157,7 +146,7 @@ fn quantile_points(stats: &LatencyView, quantile: usize) -> Vec<PlotPoint> {
     points
 }
 
-/// Latency over time: all quantiles of a single cluster, or the selected quantile of several.
+/// Latency over time: p50 and p99 of a single cluster, or the selected quantile of several.
 fn latency_plot(
     latencies: &[LatencyView],
     selected_quantile: usize,
@@ -165,8 +154,9 @@ fn latency_plot(
 ) -> Plot {
     let mut lines = Vec::new();
     let title = if let [cluster] = latencies {
-        // The highest quantile comes first, so that the legend has the order of the lines.
-        for (quantile, name) in QUANTILES.into_iter().enumerate().rev() {
+        // The highest quantile comes first, so that the legend has the order of the lines. A
+        // bucket seldom has the thousand requests that would set p99.9 apart from p99.
+        for (quantile, name) in QUANTILES.into_iter().enumerate().take(P99_INDEX + 1).rev() {
             let points = quantile_points(cluster, quantile);
             lines.push(PlotSeries { name: name.to_owned(), palette_index: quantile, points });
         }

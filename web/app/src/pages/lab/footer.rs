@@ -6,6 +6,7 @@ use super::state::PageState;
 use crate::lab::live::MemoryPauseBanner;
 use crate::lab::playback_controls::PlaybackControls;
 use crate::lab::timeline::Timeline;
+use crate::lab::what_if::bar::WhatIfBar;
 use crate::panels::what_happened::LatestAction;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::deferred::Deferred;
@@ -14,11 +15,12 @@ use shardlab_ui::widgets::deferred::Deferred;
 /// follows, so that it is in view whichever tab is open.
 #[component]
 pub(super) fn Footer(page: PageState, explains_action: Memo<bool>) -> impl IntoView {
-    let PageState { player, timeline, .. } = page;
+    let PageState { player, timeline, what_if, .. } = page;
     let on_verdicts = Callback::new(move |()| page.show_verdicts());
     view! {
         <footer class="lab-footer" class:collapsed=move || !timeline.is_open.get()>
             <MemoryPauseBanner player />
+            <Show when=move || what_if.is_open()><WhatIfBar state=what_if /></Show>
             <Show when=move || explains_action.get()>
                 <div class="footer-story">
                     <LatestAction player />

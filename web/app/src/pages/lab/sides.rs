@@ -6,8 +6,8 @@
 
 use leptos::prelude::*;
 
+use super::stage_area::WhatIfButton;
 use super::state::PageState;
-use crate::lab::branches::Branches;
 use crate::lab::inspector::Inspector;
 use crate::lab::metrics::Metrics;
 use crate::lab::playback_controls::RunUntil;
@@ -87,6 +87,9 @@ pub(super) fn Drawer(page: PageState) -> impl IntoView {
     view! {
         <section class="side build-side" id="panel-build" aria-label="More settings"
             hidden=move || !shows_builder.get()>
+            <Show when=move || has_tabs.get() && !page.what_if.is_open()>
+                <WhatIfButton page class="" />
+            </Show>
             <Show when=move || page.builder_replaces_rail.get()><QuickSettings player /></Show>
             <Show when=move || shows_builder.get()><Builder player /></Show>
         </section>
@@ -187,21 +190,14 @@ fn ResultsSection(page: PageState) -> impl IntoView {
     }
 }
 
-/// The event log and the saved branches.
+/// The event log.
 #[component]
 fn LogSection(page: PageState) -> impl IntoView {
-    let PageState { player, compared_branch, .. } = page;
-    let branches_note = player.watch_whole_run(|session| match session.branches().len() {
-        0 => String::new(),
-        count => format!("{count} saved"),
-    });
+    let player = page.player;
     view! {
         <div id="panel-log" class="side-section">
             <RunUntil player narrow=true />
             <Collapsible name="log" title="Log" open=false><Trace player /></Collapsible>
-            <Collapsible name="branches" title="Branches" note=branches_note open=false>
-                <Branches player compared_branch />
-            </Collapsible>
         </div>
     }
 }

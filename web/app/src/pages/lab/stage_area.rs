@@ -6,7 +6,6 @@
 use leptos::prelude::*;
 
 use super::state::PageState;
-use crate::lab::branches::{BranchStage, SavedBranch};
 use crate::lab::closeups::{Closeups, LoadPictures, has_closeup, has_load_picture};
 use crate::lab::results::Results;
 use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
@@ -26,14 +25,14 @@ use shardlab_ui::widgets::menu::Menu;
 
 #[component]
 pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>, embed: bool) -> impl IntoView {
-    let PageState { player, notice, compared_branch, variance, .. } = page;
+    let PageState { player, notice, variance, .. } = page;
     let mode = player.stage_mode;
     let console_open = RwSignal::new(player.read(|session| {
         console_of(player, session).is_some_and(|console| (console.starts_open)(session))
     }));
     provide_context(ConsoleOpen(console_open));
     let has_captions = player.watch_text(Session::has_captions);
-    let nodes = move || view! { <NodeStages player compared_branch /> };
+    let nodes = move || view! { <div class="stages"><Deferred><Stage player /></Deferred></div> };
     let on_edit_from_here = move |()| {
         page.inform("Statements scheduled after this time were removed. Undo restores them.");
     };
@@ -91,6 +90,7 @@ fn StageToolbar(
     view! {
         <div class="stage-toolbar">
             <FaultBar player />
+            <WhatIfButton page class="small only-wide" />
             <div class="stage-views">
                 <Menu label="More" icon="more" show_label=true keeps_items=true>
                     <StageSwitch player has_machines />
@@ -125,16 +125,11 @@ fn ConsoleButton(player: Player, console_open: RwSignal<bool>) -> impl IntoView 
     move || console_label.get().map(console_button)
 }
 
-/// The drawing of the run's nodes, and beside it that of the compared branch, if there is one.
 #[component]
-fn NodeStages(player: Player, compared_branch: RwSignal<Option<SavedBranch>>) -> impl IntoView {
+pub(super) fn WhatIfButton(page: PageState, class: &'static str) -> impl IntoView {
     view! {
-        <div class="stages" class:two=move || compared_branch.with(Option::is_some)>
-            <Deferred><Stage player /></Deferred>
-            <For each=move || compared_branch.get() key=SavedBranch::clone let:branch>
-                <BranchStage player=player branch=branch />
-            </For>
-        </div>
+        <Button label="What if …" class shortcut="B" data_role="what-if-open"
+            on_press=move |()| page.open_what_if() />
     }
 }
 

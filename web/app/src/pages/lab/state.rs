@@ -11,10 +11,11 @@ use web_sys::KeyboardEvent;
 
 use super::url_state_of;
 use crate::app::record_in_history;
-use crate::lab::branches::SavedBranch;
 use crate::lab::seed_variance::SeedVariance;
+use crate::lab::what_if::WhatIfState;
 use crate::pages::shortcuts::{self, PageCommand};
 use crate::pages::side_panels::PanelState;
+use crate::panels::builder;
 use shardlab_base::text::token::tokenize;
 use shardlab_builder::presets;
 use shardlab_layout::unit;
@@ -67,8 +68,7 @@ pub struct PageState {
     pub(super) is_preset: Memo<bool>,
     /// The name of the selected tab, which matters only if `has_tabs`.
     pub(super) tab: RwSignal<&'static str>,
-    /// The branch that is drawn beside the run.
-    pub(super) compared_branch: RwSignal<Option<SavedBranch>>,
+    pub(super) what_if: WhatIfState,
     pub(super) variance: SeedVariance,
 }
 
@@ -120,7 +120,7 @@ impl PageState {
             has_tabs,
             is_preset,
             tab: RwSignal::new(initial_tab),
-            compared_branch: RwSignal::new(None),
+            what_if: WhatIfState::provide(player),
             variance: SeedVariance::new(player),
         }
     }
@@ -136,6 +136,7 @@ impl PageState {
             PageCommand::ToggleHistory => self.toggle_mode(StageMode::History),
             PageCommand::ToggleResults => self.toggle_mode(StageMode::Results),
             PageCommand::ToggleHelp => self.toggle_help(),
+            PageCommand::OpenWhatIf => self.open_what_if(),
             PageCommand::Share => self.share(),
             PageCommand::Close => {
                 self.help_open.set(false);
@@ -219,6 +220,14 @@ impl PageState {
         self.inspector.toggle();
         self.player.selection.set(Vec::new());
         focus("stage");
+    }
+
+    /// Opens a what-if, and the settings form in which the user makes the change.
+    pub(super) fn open_what_if(self) {
+        self.what_if.open();
+        self.builder_open.set(true);
+        self.tab.set("build");
+        request_animation_frame(|| focus(builder::PANEL_ID));
     }
 
     pub(super) fn toggle_help(self) {

@@ -11,7 +11,7 @@ use shardlab_capacity::{Plan, Table};
 use shardlab_layout::wording::capitalize;
 use shardlab_ui::url::PLANNER_ROUTE;
 
-use super::site_header::SiteHeader;
+use super::site_header::{AdvisorSteps, SiteHeader};
 use crate::format_as_sentence;
 use form::Form;
 
@@ -40,7 +40,8 @@ pub fn Planner() -> impl IntoView {
         <div class="gallery-page">
             <SiteHeader />
             <main class="planner">
-                <h1>"How many shards do you need?"</h1>
+                <AdvisorSteps current=PLANNER_ROUTE />
+                <h1>"Do you need to shard, and into how many shards?"</h1>
                 <p class="muted">
                     "The machine and its price are placeholders: enter figures from your own \
                      benchmark. Numbers can end in k, M or bn."

@@ -20,7 +20,7 @@ pub fn Playground() -> impl IntoView {
             <main class="playground">
                 <h1>"Playground"</h1>
                 <p>
-                    "Pick a system, break it while it runs, and read what happened."
+                    "Pick a question, break the system while it runs, and read what happened."
                 </p>
                 <nav class="preset-shortcuts" aria-label="Shortcuts">
                     <span>"Or open a product:"</span>
@@ -28,7 +28,7 @@ pub fn Playground() -> impl IntoView {
                     {your_work::shortcut()}
                 </nav>
                 <Patterns />
-                <h2>"Start from a system"</h2>
+                <h2>"Start from a question"</h2>
                 <ul class="presets">{SYSTEMS.iter().map(preset_card).collect_view()}</ul>
                 {program_links()}
                 <h2>"Start from a product"</h2>
@@ -68,12 +68,14 @@ fn preset_card(preset: &'static Preset) -> impl IntoView {
         <li class="preset">
             <Picture name=preset.preview_name() />
             <h3>
-                <a href=builder_link(&preset.scenario()) data-preset=preset.id>{preset.name}</a>
+                <a href=builder_link(&preset.scenario()) data-preset=preset.id>
+                    {preset.question.unwrap_or(preset.name)}
+                </a>
             </h3>
             <InfoButton label=format!("What {} leaves out", preset.name)>
                 <p><b>"Not modelled: "</b>{preset.omits}</p>
             </InfoButton>
-            <p>{preset.models}</p>
+            <p>{preset.question.map(|_| view! { <b>{preset.name}". "</b> })}{preset.models}</p>
         </li>
     }
 }

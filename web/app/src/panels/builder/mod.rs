@@ -12,20 +12,22 @@ pub use control::stepped_menu;
 use leptos::prelude::*;
 use shardlab_builder::live::{self, Past};
 use shardlab_builder::quick::Setting;
-use shardlab_builder::{Change, Kind, Section, SectionId, apply};
+use shardlab_builder::{Change, Kind, Section, SectionId, apply, what_if};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::session::Session;
+use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::url::NEW_ROUTE;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
 
 use super::quick_settings::watch_settings;
 use crate::format_as_sentence;
+use crate::lab::what_if::actions::EarlierActions;
+use crate::lab::what_if::{WhatIfState, watch_is_comparing};
 use crate::saved::Autosave;
 use control::control_row;
 use run_length::RunLength;
 
-const PANEL_ID: &str = "builder";
+pub(crate) const PANEL_ID: &str = "builder";
 
 /// The part of a section that made a change, and beside which the feedback on it is shown.
 #[derive(Clone, Copy, PartialEq)]
@@ -51,11 +53,17 @@ struct Feedback {
 pub(super) struct Form {
     player: Player,
     feedback: RwSignal<Option<Feedback>>,
+    what_if: Option<WhatIfState>,
 }
 
 impl Form {
     pub(super) fn new(player: Player) -> Self {
-        Self { player, feedback: RwSignal::new(None) }
+        Self { player, feedback: RwSignal::new(None), what_if: use_context() }
+    }
+
+    /// During a what-if, every change applies to the changed run, from its start. Reactive.
+    pub(super) fn is_comparing(self) -> bool {
+        self.what_if.is_some_and(WhatIfState::is_open)
     }
 
     /// Makes the change at the playhead if it can, or else from the start. Returns any warning.
@@ -64,12 +72,21 @@ impl Form {
         let (labs, text) = (player.labs.simulation_registry, player.text.get_untracked());
         let playhead = player.read(Session::seek_target);
         let past = player.read(|session| Past::new(session.scenario(), playhead));
-        if let Some(statement) = past.statement(&text, id, change) {
+        if let Some(statement) = past.statement(&text, id, change)
+            && !untrack(|| self.is_comparing())
+        {
             live::check(labs, &text, playhead, &statement)?;
             player.inject_statement(&statement);
             return Ok(None);
         }
-        let edited = apply(labs, &text, id, change)?;
+        // A copy of a cluster is there to be compared within one run.
+        let what_if = self
+            .what_if
+            .filter(|state| !matches!(change, Change::Duplicate) || untrack(|| state.is_open()));
+        let edited = match what_if.and_then(WhatIfState::base) {
+            Some(base) => what_if::apply(labs, base, id, change)?,
+            None => apply(labs, &text, id, change)?,
+        };
         player.replace_scenario(&edited.text);
         Ok(edited.warning)
     }
@@ -85,7 +102,7 @@ impl Form {
         origin: Origin,
         outcome: Result<Option<String>, String>,
     ) {
-        let Self { player, feedback } = self;
+        let Self { player, feedback, .. } = self;
         let message = outcome.unwrap_or_else(|reason| Some(format!("not changed: {reason}")));
         let scenario = player.text.get_untracked();
         feedback.set(message.map(|message| Feedback { section: id, origin, message, scenario }));
@@ -108,9 +125,11 @@ impl Form {
 #[component]
 pub fn Builder(player: Player) -> impl IntoView {
     let form = Form::new(player);
+    let is_comparing = watch_is_comparing();
     let past = Memo::new(move |_| {
         player.revision.track();
-        player.read(|session| Past::new(session.scenario(), session.seek_target()))
+        let time = if is_comparing.get() { Time::ZERO } else { player.read(Session::seek_target) };
+        player.read(|session| Past::new(session.scenario(), time))
     });
     let sections = Memo::new(move |_| past.get().sections(&player.text.read()));
     let quick_settings = watch_settings(player);
@@ -128,6 +147,7 @@ pub fn Builder(player: Player) -> impl IntoView {
     let autosave = use_context::<Autosave>();
     view! {
         <div class="builder" id=PANEL_ID tabindex="-1" data-role="builder">
+            {move || form.what_if.filter(|_| is_comparing.get()).map(|state| view! { <EarlierActions state /> })}
             <For each=ids key=|id| *id let:id>
                 <FormSection form=form id=id section=watch_section(id) quick_settings />
             </For>
@@ -136,7 +156,7 @@ pub fn Builder(player: Player) -> impl IntoView {
             <div class="builder-notes">
                 <p>
                     "Running traffic and parts such as caches change at the playhead. Any other \
-                     change reruns the scenario from its start. To crash or add a node \
+                     change reruns the scenario from its start, as a what-if. To crash or add a node \
                      mid-run, use the diagram."
                 </p>
                 <p role="status" data-role="save-status">
@@ -173,10 +193,11 @@ fn FormSection(
     };
     let is_quick = move |label: &'static str| {
         Memo::new(move |_| {
-            quick_settings
-                .read()
-                .iter()
-                .any(|quick| is_covered_by(quick.section) && quick.control.label == label)
+            !form.is_comparing()
+                && quick_settings
+                    .read()
+                    .iter()
+                    .any(|quick| is_covered_by(quick.section) && quick.control.label == label)
         })
     };
     let button = move |label: &'static str, change: Change<'static>| {

@@ -17,6 +17,7 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
 use web_sys::KeyboardEvent;
 
+use crate::lab::what_if::WhatIfState;
 use crate::pages::shortcuts::{is_typing, selected_node};
 
 /// The appearance of a tool's button.
@@ -47,6 +48,7 @@ impl Verb {
 #[derive(Clone, Copy)]
 struct BarState {
     player: Player,
+    what_if: Option<WhatIfState>,
     armed: RwSignal<Option<Tool>>,
     /// Empty unless a tool is armed.
     choices: Memo<Choices>,
@@ -65,7 +67,7 @@ impl BarState {
             player.read(|session| tool.choices(session))
         });
         let (chosen_variant, picked) = (RwSignal::new(None), RwSignal::new(Vec::new()));
-        Self { player, armed, choices, chosen_variant, picked }
+        Self { player, what_if: use_context(), armed, choices, chosen_variant, picked }
     }
 
     fn arm(self, tool: Tool) {
@@ -112,6 +114,9 @@ impl BarState {
     fn add_machine(self) {
         match self.player.read(faults::add_machine) {
             Some(Growth::Join(statement)) => self.player.inject_statements(&[statement]),
+            Some(Growth::Rerun(text)) if let Some(what_if) = self.what_if => {
+                what_if.change_to(text)
+            }
             Some(Growth::Rerun(text)) => self.player.replace_scenario(&text),
             None => {}
         }

@@ -15,17 +15,23 @@ use shardlab_ui::widgets::button::Button;
 
 use super::builder::control::menu;
 use super::builder::{Form, Origin};
+use crate::lab::what_if::watch_is_comparing;
 use slider::slider;
 
 /// The settings at the playhead. The settings form reads them too, in order not to repeat them.
 pub(super) fn watch_settings(player: Player) -> Memo<Vec<Setting>> {
+    let is_comparing = watch_is_comparing();
     let past = Memo::new(move |_| {
         player.revision.track();
-        player.read(quick::past)
+        player.read(if is_comparing.get() { quick::start } else { quick::past })
     });
     Memo::new(move |_| {
-        let text = player.text.get();
-        quick::settings(&past.get(), &text)
+        let (past, text) = (past.get(), player.text.get());
+        if is_comparing.get() {
+            quick::initial_settings(&past, &text)
+        } else {
+            quick::settings(&past, &text)
+        }
     })
 }
 
@@ -71,7 +77,8 @@ fn change(player: Player, form: Form, setting: &Setting, value: &str) {
     }
     let (text, label) = (player.text.get_untracked(), setting.control.label);
     let origin = Origin::Control(label);
-    let Some(statement) = setting.statement(&player.read(quick::past), &text, value) else {
+    let statement = setting.statement(&player.read(quick::past), &text, value);
+    let Some(statement) = statement.filter(|_| !untrack(|| form.is_comparing())) else {
         return form.submit(setting.section, origin, Change::Set { label, value });
     };
     let playhead = player.read(Session::seek_target);

@@ -51,6 +51,25 @@ pub fn outcome_style(outcome: Outcome) -> OutcomeStyle {
     }
 }
 
+/// The metrics that count wrong or lost data, of which a correct database has none.
+const DAMAGE_METRICS: [&str; 7] =
+    ["anomalies", "collisions", "drift", "lost", "lost-increments", "lost-writes", "stale-reads"];
+
+/// A verdict's mark describes the database and not the test. A scenario may expect damage, which
+/// then must not get a ✓.
+fn verdict_style(verdict: &Verdict) -> OutcomeStyle {
+    let Operands { keyword, values, .. } = &verdict.operands;
+    let measured = values.first().and_then(|value| value.number);
+    let is_damage = DAMAGE_METRICS.contains(&keyword.as_str())
+        && measured.is_some_and(|number| number.millionths != 0);
+    match verdict.outcome() {
+        Outcome::Held if is_damage => {
+            OutcomeStyle { label: "as expected", ..outcome_style(Outcome::ExpectedViolation) }
+        }
+        outcome => outcome_style(outcome),
+    }
+}
+
 /// Presents a verdict as undecided if it was reached at or after `hidden_from`.
 #[must_use]
 pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
@@ -232,7 +251,7 @@ fn VerdictRow(
     let was_violated = finding.is_violation();
     let verdict = mask_unrevealed(finding.verdict, hidden_from);
     let sentence = if verdict.is_undecided() { finding.masked_sentence } else { finding.sentence };
-    let OutcomeStyle { class, symbol, label: outcome_label } = outcome_style(verdict.outcome());
+    let OutcomeStyle { class, symbol, label: outcome_label } = verdict_style(&verdict);
     // The sentence is true either way, so "does not hold" must not follow it.
     let outcome_label =
         if verdict.outcome() == Outcome::Failed { "not as expected" } else { outcome_label };

@@ -5,7 +5,7 @@
 
 use leptos::prelude::*;
 
-use super::violation::{Violation, have_stopped, revealed_until, watch_violations};
+use super::violation::{Violation, have_stopped, most_serious, revealed_until, watch_violations};
 use super::{Finding, findings, so_far};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
@@ -44,12 +44,11 @@ fn confirmed_reads(session: &Session) -> Option<Status> {
     Some(Status { claim: "No read returned stale data.".to_owned(), detail })
 }
 
-/// The latest violation is the one to report, since a stale read's sentence has the running total.
 fn violation_status(violations: &[Violation]) -> Option<Status> {
-    let last = violations.last()?;
-    let example = last.best_example(violations);
+    let worst = most_serious(violations)?;
+    let example = worst.best_example(violations);
     let detail = format!("Show the proof at {}", unit::time(example.micros as f64));
-    Some(Status { claim: last.sentence.clone(), detail })
+    Some(Status { claim: worst.sentence.clone(), detail })
 }
 
 /// The words that introduce a playground's violations once the user has left them behind.
@@ -116,8 +115,8 @@ pub fn CheckStatus(player: Player, on_verdicts: Callback<()>) -> impl IntoView {
     let (class, symbol) = (move || tone().class, move || tone().symbol);
     let open = move |_| {
         let all = violations.get_untracked();
-        match all.last() {
-            Some(last) => last.best_example(&all).open_counterexample(player, Some(on_verdicts)),
+        match most_serious(&all) {
+            Some(worst) => worst.best_example(&all).open_counterexample(player, Some(on_verdicts)),
             None => on_verdicts.run(()),
         }
     };

@@ -14,6 +14,7 @@ use shardlab_layout::unit;
 use shardlab_ui::player::session::{ConsistencyView, Linearizability, Session};
 use shardlab_ui::player::{Player, StageMode};
 
+const DURABILITY_INVARIANTS: [&str; 3] = ["durable", "no-lost-writes", "crash-safe"];
 const STALE_READ: &str = "Stale read";
 /// Stale reads count as over this long after their last burst began.
 const QUIET_MICROS: u64 = 4_000_000;
@@ -31,6 +32,13 @@ pub struct Violation {
     is_in_history: bool,
     /// Whether the Verdicts panel describes the violation.
     has_verdict: bool,
+    is_data_loss: bool,
+}
+
+/// The latest loss of data, or else the latest violation, since a stale read's sentence has the
+/// running total.
+pub(super) fn most_serious(violations: &[Violation]) -> Option<&Violation> {
+    violations.iter().max_by_key(|violation| violation.is_data_loss)
 }
 
 impl Violation {
@@ -104,7 +112,10 @@ pub(super) fn violations(session: &Session) -> Vec<Violation> {
     }
     for finding in findings(session).into_iter().filter(Finding::is_violation) {
         let violation = broken_invariant(session, finding);
-        if violation.seq.is_none() || all.iter().all(|listed| listed.seq != violation.seq) {
+        if violation.is_data_loss
+            || violation.seq.is_none()
+            || all.iter().all(|listed| listed.seq != violation.seq)
+        {
             all.push(violation);
         }
     }
@@ -126,6 +137,7 @@ fn broken_invariant(session: &Session, Finding { verdict, sentence, .. }: Findin
         seq: verdict.evidence.first().copied(),
         is_in_history: false,
         has_verdict: true,
+        is_data_loss: DURABILITY_INVARIANTS.contains(&verdict.operands.keyword.as_str()),
     }
 }
 
@@ -152,6 +164,7 @@ fn client_violations(session: &Session, consistency: &ConsistencyView) -> Vec<Vi
             seq: Some(burst.seq),
             is_in_history,
             has_verdict: false,
+            is_data_loss: false,
         });
     }
     if let Linearizability::Violated { at, seq } = consistency.linearizability
@@ -164,6 +177,7 @@ fn client_violations(session: &Session, consistency: &ConsistencyView) -> Vec<Vi
             seq: Some(seq),
             is_in_history: true,
             has_verdict: false,
+            is_data_loss: false,
         });
     }
     found

@@ -129,7 +129,7 @@ impl PanelState {
         // An edit keeps the playback position, and would simulate the new program up to it.
         player.seek(0);
         player.clear_selection();
-        player.replace_scenario(&scenario);
+        player.change_design(&scenario);
         self.follow_scenario();
         player.play();
     }

@@ -72,7 +72,7 @@ impl Editor {
         let text = self.player.text.get_untracked();
         let labs = self.player.labs.simulation_registry;
         let edited = edit(&text).and_then(|edited| validate(labs, &text, edited));
-        self.accept(edited).inspect(|edited| self.player.replace_scenario(&edited.text)).is_some()
+        self.accept(edited).inspect(|edited| self.player.change_design(&edited.text)).is_some()
     }
 
     /// Inserts a statement at the playhead, unless it has an error. Returns whether it did.

@@ -234,6 +234,7 @@ impl QuorumChecker {
                  higher timestamp",
                 key.text()
             );
+            self.coverage.discarded_writes += 1;
             self.report_violation(QuorumInvariant::Durability, self.last_seq, message);
         }
     }
