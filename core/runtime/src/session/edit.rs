@@ -95,7 +95,7 @@ impl Session {
     pub fn change_design(&mut self, text: &str) {
         match WhatIf::read(self.labs(), &self.text) {
             Some(open) => {
-                self.edit(&WhatIf { changed: side_of(text, Side::WhatIf), ..open }.to_text())
+                self.edit(&WhatIf { changed: side_of(text, Side::WhatIf), ..open }.to_text());
             }
             None => self.edit(text),
         }
