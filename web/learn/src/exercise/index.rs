@@ -150,7 +150,7 @@ pub(crate) fn invitation() -> impl IntoView {
                     <small class="muted">{passed}</small>
                 </div>
             </div>
-            <div aria-hidden="true">{javascript(SAMPLE)}</div>
+            <div>{javascript(SAMPLE)}</div>
         </aside>
     }
 }
