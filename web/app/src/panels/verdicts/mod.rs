@@ -73,8 +73,11 @@ fn verdict_style(verdict: &Verdict) -> OutcomeStyle {
 /// Presents a verdict as undecided if it was reached at or after `hidden_from`.
 #[must_use]
 pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
-    let is_hidden = verdict.at.zip(hidden_from).is_some_and(|(decided, from)| decided >= from);
-    if is_hidden { decided_later(verdict) } else { verdict }
+    if is_masked(&verdict, hidden_from) { decided_later(verdict) } else { verdict }
+}
+
+fn is_masked(verdict: &Verdict, hidden_from: Option<Time>) -> bool {
+    verdict.at.zip(hidden_from).is_some_and(|(decided, from)| decided >= from)
 }
 
 fn decided_later(verdict: Verdict) -> Verdict {
@@ -140,6 +143,10 @@ struct ListedFinding {
     finding: Finding,
     /// Names the parts of the finding's invariant that the run did not exercise.
     untested_note: Option<String>,
+    /// The simulation has yet to reach the verdict.
+    is_pending: bool,
+    /// The lab checks this invariant without an `expect` line.
+    is_implicit: bool,
 }
 
 fn listed_findings(session: &Session) -> Vec<ListedFinding> {
@@ -147,11 +154,13 @@ fn listed_findings(session: &Session) -> Vec<ListedFinding> {
     let mut listed = Vec::new();
     for (index, mut finding) in findings(session).into_iter().enumerate() {
         // A row must look the same whether its verdict is masked or has yet to be computed.
-        if is_simulating && finding.verdict.is_undecided() {
+        let is_pending = is_simulating && finding.verdict.is_undecided();
+        if is_pending {
             finding.verdict = decided_later(finding.verdict);
         }
         let untested_note = untested_notice(&session.untested_conjuncts(index));
-        listed.push(ListedFinding { finding, untested_note });
+        let is_implicit = index >= session.scenario().expectations.len();
+        listed.push(ListedFinding { finding, untested_note, is_pending, is_implicit });
     }
     listed
 }
@@ -184,7 +193,7 @@ pub fn Verdicts(
     let suggestion = player.watch_text(|session| session.scenario().suggested_expectation());
     let all_hidden = Memo::new(move |_| player.hides_verdicts());
     let hidden_from = player.verdicts_hidden_from();
-    let row = move |ListedFinding { finding, untested_note }: ListedFinding| {
+    let row = move |ListedFinding { finding, untested_note, .. }: ListedFinding| {
         view! {
             <VerdictRow player=player finding=finding hidden_from=hidden_from.get()
                 untested_note=untested_note />
@@ -195,10 +204,16 @@ pub fn Verdicts(
         if !listed.is_empty() && all_hidden.get() {
             listed.clear();
         }
+        // The engine reports an implicit verdict only once it is decided, so a masked one has no row.
+        listed.retain(|listed| {
+            !listed.is_implicit || !is_masked(&listed.finding.verdict, hidden_from.get())
+        });
         listed.into_iter().map(row).collect_view()
     };
     let can_reveal = move || {
-        let is_hiding = all_hidden.get() || hidden_from.get().is_some();
+        let will_hide = player.hides_future_verdicts()
+            && verdicts.with(|all| all.iter().any(|listed| listed.is_pending));
+        let is_hiding = all_hidden.get() || hidden_from.get().is_some() || will_hide;
         is_hiding && verdicts.with(|all| !all.is_empty())
     };
     view! {
