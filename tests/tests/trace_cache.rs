@@ -235,17 +235,15 @@ impl SessionPair<'_> {
             self.check(|session| view_model::cluster(session, cluster));
             self.check(|session| view_model::region_map(session, cluster));
             self.check(|session| view_model::workload(session, cluster));
-            self.check(|session| view_model::recent_queries(session, cluster));
-            self.check(|session| view_model::schema_change(session, cluster));
+            self.check(|session| sql::view::profile::Profile::of_workload(session, cluster));
             self.check(|session| sql::view::inspect::activity_view(session, cluster));
-            self.check(|session| sql::language::fill::script(session, cluster));
             self.check(|session| sql::view::heat::heat_map(session, cluster));
             self.check(|session| sql::view::heat::cell_details(session, cluster, earlier, 0));
             let statements = self.check(|session| view_model::statements(session, cluster));
             for seq in sample(&statements).map(|statement| statement.seq) {
                 self.check(|session| view_model::statement(session, seq));
                 self.check(|session| view_model::result_rows(session, seq, 0..LIST_LEN));
-                self.check(|session| view_model::baselines(session, seq));
+                self.check(|session| sql::view::profile::of_scripted(session, seq));
                 self.check(|session| sql::view::waterfall::of_statement(session, seq));
             }
         }

@@ -1,4 +1,4 @@
-// The editor for the JavaScript programs of the exercises: CodeMirror 6 behind a small interface for the Leptos page.
+// The editor for JavaScript programs and for SQL: CodeMirror 6 behind a small interface for the Leptos page.
 //
 // CodeMirror adds its styles with a <style> element, which the page's Content-Security-Policy blocks. In a shadow root
 // it uses a constructed style sheet instead, which the policy allows. The page's CSS custom properties are inherited
@@ -10,13 +10,14 @@ import { javascriptLanguage, localCompletionSource } from "@codemirror/lang-java
 import { bracketMatching, indentOnInput } from "@codemirror/language";
 import { highlightSelectionMatches, search, searchKeymap } from "@codemirror/search";
 import { EditorState } from "@codemirror/state";
-import { EditorView, ViewPlugin, drawSelection, highlightActiveLineGutter, highlightSpecialChars, keymap, lineNumbers } from "@codemirror/view";
+import { EditorView, ViewPlugin, drawSelection, highlightActiveLineGutter, highlightSpecialChars, keymap, lineNumbers, placeholder } from "@codemirror/view";
 
 import { apiHelp } from "./api-help.js";
 import { hangingIndent } from "./hanging-indent.js";
 import { offsetAt } from "./position.js";
 import { centerOn, firstTodo, replaceText } from "./replace-text.js";
 import { runErrors, showRunErrors } from "./run-errors.js";
+import { sqlLanguage } from "./sql.js";
 import { syntaxErrors } from "./syntax-errors.js";
 import { theme } from "./theme.js";
 
@@ -28,6 +29,7 @@ const TAB_RELEASE_MS = 10_000;
 
 const KEYBOARD_HINT_ID = "keyboard-hint";
 const KEYBOARD_HINT = "Tab indents. To leave the editor, press Escape and then Tab. Control or Command with Enter runs the program.";
+const SQL_KEYBOARD_HINT = "Tab accepts a completion. Control or Command with Enter runs the statement.";
 
 /**
  * Mounts an editor that fills `host`. Lines and columns count from 1.
@@ -38,18 +40,21 @@ const KEYBOARD_HINT = "Tab indents. To leave the editor, press Escape and then T
  * @param {string} options.label The name of the editor for screen readers.
  * @param {boolean} options.opensAtTodo Whether the cursor begins at the first TODO instead of at the top.
  * @param {{name: string, signature: string, description: string}[]} options.api The entries for completion and hover help.
+ * @param {object} [options.sql] Makes this an editor for SQL; see `sqlLanguage`.
+ * @param {string} options.example Shown while the text is empty.
  * @param {(text: string) => void} options.onChange Called after each edit by the user, including undo, but not by `setText`.
  * @param {() => void} options.onRun Called on Mod-Enter.
  */
-export function createEditor(host, { doc = "", label = "Program", opensAtTodo = false, api = [], onChange, onRun } = {}) {
+export function createEditor(host, { doc = "", label = "Program", opensAtTodo = false, api = [], sql, example = "", onChange, onRun } = {}) {
   // A shadow root cannot be removed, so a host that had an editor before still has one.
   const root = host.shadowRoot ?? host.attachShadow({ mode: "open" });
-  const hint = Object.assign(document.createElement("p"), { id: KEYBOARD_HINT_ID, hidden: true, textContent: KEYBOARD_HINT });
+  const hint = Object.assign(document.createElement("p"), { id: KEYBOARD_HINT_ID, hidden: true, textContent: sql ? SQL_KEYBOARD_HINT : KEYBOARD_HINT });
   const extensions = [
     pageIntegration({ label, onChange, onRun }),
     editing(),
+    sql ? sqlLanguage(sql) : javascript(api),
     viewing(),
-    apiHelp(api),
+    example ? placeholder(example) : [],
     runErrors,
     theme,
   ];
@@ -107,10 +112,29 @@ function pageIntegration({ label, onChange, onRun }) {
   ];
 }
 
-function viewing() {
+function javascript(api) {
   return [
     javascriptLanguage,
+    javascriptLanguage.data.of({ autocomplete: localCompletionSource }),
+    autocompletion({ icons: false }),
+    apiHelp(api),
+    syntaxErrors,
     lineNumbers(),
+    highlightActiveLineGutter(),
+    indentOnInput(),
+    closeBrackets(),
+    keymap.of([...closeBracketsKeymap, indentWithTab]),
+    // CodeMirror releases Tab only after an Escape that had no other effect, such as closing the completions.
+    EditorView.domEventObservers({
+      keydown(event, view) {
+        if (event.key === "Escape") view.setTabFocusMode(TAB_RELEASE_MS);
+      },
+    }),
+  ];
+}
+
+function viewing() {
+  return [
     EditorView.lineWrapping,
     hangingIndent,
     highlightSpecialChars(),
@@ -124,20 +148,5 @@ function viewing() {
 }
 
 function editing() {
-  return [
-    history(),
-    indentOnInput(),
-    closeBrackets(),
-    highlightActiveLineGutter(),
-    autocompletion({ icons: false }),
-    javascriptLanguage.data.of({ autocomplete: localCompletionSource }),
-    syntaxErrors,
-    keymap.of([...closeBracketsKeymap, ...historyKeymap, { key: "Tab", run: acceptCompletion }, indentWithTab]),
-    // CodeMirror releases Tab only after an Escape that had no other effect, such as closing the completions.
-    EditorView.domEventObservers({
-      keydown(event, view) {
-        if (event.key === "Escape") view.setTabFocusMode(TAB_RELEASE_MS);
-      },
-    }),
-  ];
+  return [history(), keymap.of([...historyKeymap, { key: "Tab", run: acceptCompletion }])];
 }

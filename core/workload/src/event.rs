@@ -8,7 +8,7 @@ use alloc::{format, rc::Rc, string::String, vec::Vec};
 use core::hash::{Hash, Hasher};
 use shardlab_base::{Duration, tagged};
 
-/// A field that only the checker reads. The rest of the trace determines its value, so it is left
+/// A field that only checkers and metrics read. The rest of the trace determines its value, so it is left
 /// out of the trace hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Unhashed<T>(pub T);
@@ -61,6 +61,18 @@ pub struct RequestCost {
     pub shards: smallvec::SmallVec<u16, 8>,
     pub rows_read: u64,
     pub rows_written: u64,
+    pub usage: Unhashed<Usage>,
+}
+
+/// The resources that a statement or request has used.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Usage {
+    /// The CPU time of the gateway and of the shards' replicas.
+    pub cpu_nanos: u64,
+    /// The rows sent between the gateway and the shards, in both directions.
+    pub rows_shipped: u64,
+    /// Whether its commit has needed two phases.
+    pub has_prepared: bool,
 }
 
 impl RequestCost {
@@ -74,6 +86,10 @@ impl RequestCost {
         other.shards.iter().for_each(|shard| self.add_shard(*shard));
         self.rows_read += other.rows_read;
         self.rows_written += other.rows_written;
+        let (usage, other) = (&mut self.usage.0, other.usage.0);
+        usage.cpu_nanos = usage.cpu_nanos.saturating_add(other.cpu_nanos);
+        usage.rows_shipped += other.rows_shipped;
+        usage.has_prepared |= other.has_prepared;
     }
 }
 

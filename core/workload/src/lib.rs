@@ -43,7 +43,9 @@ pub use checker::{
     Diversion, EvidenceGap, ReadSet, TableScan, TrafficChecker, TrafficInvariant, Writer,
 };
 pub use driver::{ADMIN_CLIENT, Action, Phase, Traffic, session_name};
-pub use event::{Access, Effects, Origin, Outcome, RequestCost, Total, TrafficEvent, Unhashed};
+pub use event::{
+    Access, Effects, Origin, Outcome, RequestCost, Total, TrafficEvent, Unhashed, Usage,
+};
 pub use job_watch::JobWatch;
 pub use metrics::{RecentError, TrafficMetrics, TxnCounts};
 pub use spec::{Isolation, Overrides, TrafficSpec, WorkloadChange};

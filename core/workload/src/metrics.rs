@@ -5,10 +5,7 @@
 //! that is still open counts with its age. For example, if the database stops for the last five
 //! seconds of a run, the requests that wait raise the p99 although none of them ends.
 
-mod recent;
 mod requests;
-
-pub use recent::RecentError;
 
 use crate::{Origin, Outcome, RequestCost, TrafficEvent};
 use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -49,6 +46,13 @@ impl TxnCounts {
     }
 }
 
+/// A failure of the set-up, of a request or of an audit.
+#[derive(Clone, Debug)]
+pub struct RecentError {
+    pub at: Time,
+    pub event: TrafficEvent,
+}
+
 /// The time since the running workload finished its set-up.
 #[derive(Clone, Copy, Debug)]
 struct Window {
@@ -82,12 +86,21 @@ pub struct TrafficMetrics {
     earlier_windows: Duration,
     /// The longest time without a commit, other than the one since the latest.
     longest_gap: Duration,
-    recent: recent::Recent,
+    last_error: Option<RecentError>,
 }
 
 impl TrafficMetrics {
     pub fn observe(&mut self, time: Time, event: &TrafficEvent) {
-        self.recent.observe(time, event);
+        match event {
+            TrafficEvent::SetupStarted | TrafficEvent::Started { .. } => self.last_error = None,
+            TrafficEvent::SetupFailed { .. }
+            | TrafficEvent::AuditFailed { .. }
+            | TrafficEvent::WrongResult { .. }
+            | TrafficEvent::Ended { outcome: Outcome::Failed(_) | Outcome::Unknown(_), .. } => {
+                self.last_error = Some(RecentError { at: time, event: event.clone() });
+            }
+            _ => {}
+        }
         match event {
             TrafficEvent::SetupStarted => self.has_started = true,
             TrafficEvent::Started { .. } => {
@@ -148,7 +161,6 @@ impl TrafficMetrics {
             self.starved.insert(client);
         }
         if !matches!(outcome, Outcome::Retrying(_)) {
-            self.recent.add(time, latency, outcome);
             self.in_progress.remove(&client);
         }
         if matches!(outcome, Outcome::Committed | Outcome::RolledBack) {
@@ -259,6 +271,18 @@ impl TrafficMetrics {
     #[must_use]
     pub fn has_kind(&self, kind: &str) -> bool {
         self.by_kind.contains_key(kind)
+    }
+
+    /// The latest failure since the current set-up or traffic began.
+    #[must_use]
+    pub fn last_error(&self) -> Option<&RecentError> {
+        self.last_error.as_ref()
+    }
+
+    /// The kind of the request on which a client is working.
+    #[must_use]
+    pub fn kind_in_progress(&self, client: u32) -> Option<&str> {
+        self.in_progress.get(&client).map(|request| &*request.kind)
     }
 
     /// Whether any workload has begun its set-up.

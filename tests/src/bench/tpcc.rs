@@ -18,8 +18,8 @@ end      60s
 /// includes simulating ahead, replaying and rendering. Returns the simulated seconds, the real
 /// seconds, the number of commits and the megabytes of memory.
 ///
-/// Only the SQL console shows the commits. It starts closed for a scenario that has nothing but a
-/// workload, so the script opens it once the time and the memory have been read.
+/// Only the statements view shows the commits, so the script opens it once the time and the memory have
+/// been read.
 const PLAY: &str = "
     const find = (role) => document.querySelector(`[data-role=${role}]`);
     const began = performance.now();
@@ -28,14 +28,14 @@ const PLAY: &str = "
         do await new Promise(resolve => setTimeout(resolve, 50)); while (!isDone() && elapsed() < 150);
     };
     location.hash = arguments[0];
-    await until(() => find('toggle-console'));
+    await until(() => find('show-statements'));
     find('speed').value = find('speed').max;
     find('speed').dispatchEvent(new Event('input', { bubbles: true }));
     if (find('play').ariaLabel !== 'Pause') find('play').click();
     await until(() => find('play').ariaLabel !== 'Pause');
     const realSeconds = elapsed(), megabytes = window.wasmBindings.memory_bytes() / 1e6;
     if (find('play').ariaLabel === 'Pause') find('play').click();
-    if (!find('sql-workload')) find('toggle-console').click();
+    find('show-statements').click();
     await until(() => find('sql-workload'));
     const commits = Number(document.querySelector('[data-commits]').dataset.commits);
     return [find('clock').dataset.at / 1e6, realSeconds, commits, megabytes];";

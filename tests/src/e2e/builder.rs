@@ -14,8 +14,7 @@ pub(super) fn builds_breaks_and_shares_a_sql_cluster(
     increase(&lab, "Clients", "128")?;
     window.click("[data-role=play]")?;
     window.find("[data-role=cluster-picture][data-shards='6'][data-down='0']")?;
-    window.click("[data-role=toggle-console]")?;
-    window.wait_until("Number(document.querySelector('[data-commits]')?.dataset.commits) > 5")?;
+    super::sql::wait_for_more_commits(&lab, 5)?;
 
     window.click("[data-role=add-shard]")?;
     window.find("[data-role=cluster-picture][data-shards='7']")?;

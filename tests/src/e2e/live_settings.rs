@@ -15,7 +15,6 @@ end      never
 ";
 
 const KEY_FIELD: &str = "[data-role=hot-key]";
-const THROUGHPUT: &str = "Throughput, last second";
 const HOTTEST: &str = "Hottest now";
 
 pub(super) fn changes_a_running_workload_and_cache(
@@ -23,13 +22,12 @@ pub(super) fn changes_a_running_workload_and_cache(
 ) -> Result<(), String> {
     let window = ctx.window;
     let lab = open_at(ctx, SCENARIO, 0)?;
-    window.click("[data-role=toggle-console]")?;
     // The inspector covers the sliders, which then cannot take the focus.
     window.click("[data-role=toggle-inspector]")?;
     window.click("[data-role=toggle-builder]")?;
     window.click("[data-role=live]")?;
     window.find("[data-role=live][aria-disabled=true]")?;
-    wait_for_reading(&lab, THROUGHPUT, "parseFloat(text) > 10 && parseFloat(text) < 40")?;
+    wait_for_throughput(&lab, "rate > 10 && rate < 40")?;
 
     change_the_load(&lab)?;
     change_the_cache_and_mix(&lab)?;
@@ -107,7 +105,7 @@ fn ensure_past_is_intact(lab: &LabPage<'_, '_>, original: &str) -> Result<(), St
 fn change_the_load(lab: &LabPage<'_, '_>) -> Result<(), String> {
     slide_to(lab, "Load", "200 requests/s")?;
     lab.wait_for_scenario_text("change-workload 200/s")?;
-    wait_for_reading(lab, THROUGHPUT, "parseFloat(text) > 150")?;
+    wait_for_throughput(lab, "rate > 150")?;
 
     wait_for_reading(lab, HOTTEST, "text === 'none'")?;
     choose(lab, "Key popularity", "keys zipf 1.0")?;
@@ -172,9 +170,15 @@ fn enter(lab: &LabPage<'_, '_>, field: &str, text: &str) -> Result<(), String> {
 }
 
 /// Waits until the `text` of a labelled value on the stage satisfies a JavaScript condition.
+fn wait_for_throughput(lab: &LabPage<'_, '_>, condition: &str) -> Result<(), String> {
+    lab.ctx.window.wait_until(&format!(
+        "(rate => {condition})(parseFloat(document.querySelector('.strip-values dd')?.textContent))"
+    ))
+}
+
 fn wait_for_reading(lab: &LabPage<'_, '_>, label: &str, condition: &str) -> Result<(), String> {
     lab.ctx.window.wait_until(&format!(
-        "[...document.querySelectorAll('[data-commits] dt, [data-part] dt')]
+        "[...document.querySelectorAll('[data-part] dt')]
             .filter(term => term.textContent === '{label}')
             .map(term => term.nextElementSibling.textContent)
             .some(text => {condition})"

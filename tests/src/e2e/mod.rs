@@ -53,6 +53,7 @@ mod schema_jobs;
 mod sql;
 mod sql_heat;
 mod startup;
+mod statements;
 mod strip;
 mod sweep;
 mod transactions;
@@ -106,6 +107,7 @@ const MAIN_FLOWS: &[Flow] = flows![
     program::fixes_a_bug_and_undoes_it,
     raft::reelects_after_leader_crash,
     sql::runs_queries,
+    statements::pasted_tables_have_a_slow_join_and_a_cure_with_a_price,
     sql::workload_survives_join_and_leader_crash,
     picture::adds_shard_and_injects_faults,
     transfers::moves_shards_and_drains_machines,
@@ -240,7 +242,8 @@ const OTHER_FLOWS: &[Flow] = flows![
     results::plots_parameter_sweep,
     sql::compares_shard_keys_and_plans,
     sql::pages_large_result_and_imports_schema,
-    sql::fills_tables_and_follows_a_write,
+    sql::follows_a_write,
+    statements::an_index_helps_and_a_menu_places_a_table,
     sql::cancels_long_statement,
     schema_jobs::shows_a_lagging_gateway,
     schema_jobs::throttles_and_cancels_a_backfill,

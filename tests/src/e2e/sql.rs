@@ -1,8 +1,8 @@
-//! Browser tests of the SQL console.
+//! Browser tests of scripted statements in the statements view.
 //!
 //! Most tests first click the center of the timeline, which seeks past the statements that create
-//! and fill the table. `ann` and `bob` are scripted clients; the console runs statements as `you`.
-//! `.lanes` is the timeline, and `sql-lanes` the per-shard latency bars.
+//! and fill the table. `ann` and `bob` are scripted clients; the editor runs statements as `you`.
+//! `.lanes` is the timeline.
 //! `window.run` takes a JavaScript function body and its arguments.
 
 use super::{TestContext, accessibility, ensure, lab};
@@ -16,76 +16,89 @@ end      3s
 expect   correct-results
 ";
 
+const EDITOR: &str =
+    "document.querySelector('[data-role=sql-editor] .code-editor-host')?.shadowRoot";
+
+fn open<'a, 'b>(ctx: &'a mut TestContext<'b>, text: &str) -> Result<lab::LabPage<'a, 'b>, String> {
+    lab::open_with_params(ctx, text, "&view=statements")
+}
+
+/// Replaces the text of the open editor.
+pub(super) fn write(lab: &lab::LabPage<'_, '_>, text: &str) -> Result<(), String> {
+    let window = lab.ctx.window;
+    window.find("[data-role=sql-editor] [data-role=code-editor][data-ready]")?;
+    window.run(&format!("{EDITOR}.querySelector('.cm-content').focus()"), &[])?;
+    window.key("Control+a")?;
+    window.type_text(text)
+}
+
+/// Opens the editor, and runs `text` in it.
+pub(super) fn write_statement(lab: &lab::LabPage<'_, '_>, text: &str) -> Result<(), String> {
+    lab.ctx.window.click("[data-role=sql-write]")?;
+    write(lab, text)?;
+    lab.ctx.window.key("Control+Enter")
+}
+
+fn wait_in_editor(lab: &lab::LabPage<'_, '_>, selector: &str, text: &str) -> Result<(), String> {
+    lab.ctx.window.wait_until(&format!(
+        "{EDITOR}?.querySelector('{selector}')?.textContent.includes('{text}')"
+    ))
+}
+
 pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, SQL_SCENARIO)?;
+    let lab = open(ctx, SQL_SCENARIO)?;
     lab.ctx.window.click_center(".lanes")?;
-    // `sql-tables` has one figure per table.
-    lab.wait_for("the rows", |lab| {
-        Ok(lab.ctx.window.find_all("[data-role='sql-tables'] figure")?.len() == 1)
-    })?;
-    let field = "document.querySelector('[data-role=sql-text]')";
-    lab.ctx.window.run(&format!("{field}.focus()"), &[])?;
-    lab.ctx.window.type_text("slect 1")?;
-    lab.ctx.window.key("Control+Enter")?;
-    lab.wait_for("the syntax error", |lab| {
-        let output =
-            lab.ctx.window.run("return document.querySelector('.sql-error')?.textContent", &[])?;
-        Ok(output.as_str().is_some_and(|output| output.contains("did you mean \"SELECT\"")))
-    })?;
-    ensure(!lab.scenario_text()?.contains("slect"), "invalid SQL was added to the scenario")?;
-    lab.ctx.window.run(&format!("{field}.value = ''"), &[])?;
-    lab.ctx.window.type_text("select count(*) from t where id > 30")?;
-    lab.ctx.window.key("Control+Enter")?;
+    lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
+    for (mistake, error) in
+        [("slect 1", "did you mean \"SELECT\""), ("select m from t", "\"m\" does not exist")]
+    {
+        write_statement(&lab, mistake)?;
+        wait_in_editor(&lab, ".cm-runError-message", error)?;
+        ensure(!lab.scenario_text()?.contains(mistake), "invalid SQL was added to the scenario")?;
+    }
+    write_statement(&lab, "select count(*) from t where id > 30")?;
     lab.wait_for_scenario_text("you: run \"select count(*) from t where id > 30\"")?;
     lab.wait_for("the result", |lab| {
         let script = "return document.querySelector('[data-role=sql-result] td')?.textContent";
         Ok(lab.ctx.window.run(script, &[])? == "60")
     })?;
-    // The size of table `t`, summed over all shards.
-    lab.wait_for_text("[data-role=sql-bytes]", "1.44 kB total")?;
-    let lanes = lab.ctx.window.find_all("[data-role='sql-lanes'] li")?.len();
-    ensure(lanes == 3, format!("{lanes} lanes for three shards"))?;
-    // A rejected statement takes no simulated time but must still appear last.
-    type_and_press(&lab, "select m from t", "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-statement]", "column \"m\" does not exist")?;
+    let asked = lab.ctx.window.find_all("[data-role=sql-pane] .rows-asked")?.len();
+    ensure(asked == 3, format!("{asked} of three shards are drawn as asked"))?;
+    // An error that depends on the rows is a result.
+    write_statement(&lab, "select 1 / (n - 7) from t")?;
+    lab.wait_for_text("[data-role=sql-statement]", "division by zero")?;
     let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }
 
-fn type_and_press(lab: &lab::LabPage<'_, '_>, text: &str, key: &str) -> Result<(), String> {
-    lab.ctx.window.run(
-        "const it = document.querySelector('[data-role=sql-text]'); it.value = ''; it.focus()",
-        &[],
-    )?;
-    lab.ctx.window.type_text(text)?;
-    lab.ctx.window.key(key)
-}
-
 pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, SQL_SCENARIO)?;
+    let lab = open(ctx, SQL_SCENARIO)?;
     let window = &lab.ctx.window;
     window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     // Tab completes the keyword `select`.
-    type_and_press(&lab, "sel", "Tab")?;
+    window.click("[data-role=sql-write]")?;
+    write(&lab, "sel")?;
+    wait_in_editor(&lab, ".cm-completionLabel", "select")?;
+    // CodeMirror ignores a key that follows its suggestions too closely to be an answer to them.
+    window.run_async("await new Promise(resolve => setTimeout(resolve, 200))", &[])?;
+    window.key("Tab")?;
     window.type_text(" id from t where n = 7")?;
     window.key("Control+Enter")?;
     // `sql-list` is the history of executed statements.
     lab.wait_for_text("[data-role=sql-list]", "select id from t where n = 7")?;
-    // Open the "Change shard key" menu, which has one button per column, and choose `n`. This
-    // reruns the query, which now reads one shard instead of three.
-    window.click("[data-role=sql-rekey] summary")?;
-    window.click("[data-role=sql-rekey] button:nth-child(2)")?;
-    // `sql-compared` shows the costs before and after; `mark` highlights the changed plan steps.
-    lab.wait_for_text("[data-role=sql-compared] td", "3 → 1")?;
-    lab.wait_for_text("[data-role=sql-plan] mark", "(1 of 3)")?;
-    type_and_press(&lab, "select count(*) from t a join t b on a.id = b.n", "Control+Enter")?;
+    lab.focus_and_press("[data-table=t]", "ArrowDown")?;
+    lab.wait_for_text("[data-role=sql-pane]:first-child dl", "shards asked3")?;
+    lab.wait_for_text("[data-role=sql-pane]:last-child dl", "shard asked1")?;
+    window.click("[data-role=what-if-keep]")?;
+    window.click("[data-role=sql-show-plan]")?;
+    lab.wait_for_text("[data-role=sql-plan]", "(1 of 3)")?;
+    write_statement(&lab, "select count(*) from t a join t b on a.id = b.n")?;
     // This button reruns the query with a join strategy that the planner rejected.
     window.click("[data-role=sql-force]")?;
-    lab.wait_for_text("[data-role=sql-plan] mark", "join_strategy forces")?;
-    // Focus should fall back to the SQL panel, which has `data-sheet="sql"`.
-    let focus = window.run("return document.activeElement.dataset.sheet", &[])?;
-    ensure(focus == "sql", "focus was lost when the button disappeared")?;
+    lab.wait_for_text("[data-role=sql-plan]", "join_strategy forces")?;
+    let focus = window.run("return document.activeElement.id", &[])?;
+    ensure(focus == "selected-statement", "focus was lost when the button disappeared")?;
     let lab::LabPage { ctx } = lab;
     accessibility::audit(ctx)
 }
@@ -93,59 +106,53 @@ pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result
 pub(super) fn pages_large_result_and_imports_schema(
     ctx: &mut TestContext<'_>,
 ) -> Result<(), String> {
-    let lab = lab::open(ctx, SQL_SCENARIO)?;
+    let lab = open(ctx, SQL_SCENARIO)?;
     lab.ctx.window.click_center(".lanes")?;
-    type_and_press(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
+    write_statement(&lab, "select i from generate_series(1, 1000000) as i")?;
     lab.wait_for_text("[data-role=sql-row-range]", "Rows 1 to 8 of 1,000,000")?;
     lab.ctx.window.click("[data-page=Last]")?;
     lab.wait_for_text("[data-role=sql-result] td", "1000000")?;
-    type_and_press(
+    write(
         &lab,
         "create table shop (id int, owner int); select create_distributed_table('shop', 'owner')",
-        "Control+Enter",
     )?;
+    lab.ctx.window.click("[data-role=sql-use-tables]")?;
     lab.wait_for_text("[data-role=sql-tables]", "owner, using citus")?;
-    // Change the shard key to the first column, `id`. This keeps Citus's hash function, so the
-    // table can stay colocated with others.
-    lab.ctx.window.click("[data-role=sql-rekey] summary")?;
-    lab.ctx.window.click("[data-role=sql-rekey] button")?;
+    // Another shard key keeps Citus's hash function, so the table can stay colocated with others.
+    lab.focus_and_press("[data-table=shop]", "Home")?;
     lab.wait_for_text("[data-role=sql-tables]", "of id, using citus")
 }
 
-pub(super) fn fills_tables_and_follows_a_write(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, SQL_SCENARIO)?;
+pub(super) fn follows_a_write(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let lab = open(ctx, SQL_SCENARIO)?;
     let window = &lab.ctx.window;
     window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
-    for rows in ["190 rows", "290 rows"] {
-        window.click("[data-role=fill-tables]")?;
-        lab.wait_for_text("[data-role=sql-tables]", rows)?;
-        lab.wait_for_text("[data-role=fill-tables]", "Fill tables")?;
-    }
-    // Seeking into the INSERT takes its rows back, but keeps its trace on screen.
+    write_statement(&lab, "insert into t select i, i from generate_series(91, 190) i")?;
+    lab.wait_for_text("[data-role=sql-tables]", "190 rows")?;
+    window.click("[data-role=sql-close]")?;
+    // Seeking into the INSERT takes its rows back, but keeps its timeline on screen.
+    window.click("[data-role=sql-show-trace]")?;
     window.click("[data-span=fsync]")?;
     window.find("[data-span=fsync][aria-current]")?;
-    lab.wait_for_text("[data-role=sql-tables]", "190 rows")?;
-    lab.wait_for_text("[data-role=sql-statement]", "generate_series(191, 290)")?;
+    lab.wait_for_text("[data-role=sql-tables] summary", "t90 rows")?;
+    lab.wait_for_text("[data-role=sql-source]", "generate_series(91, 190)")?;
     let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }
 
 pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let lab = lab::open(ctx, SQL_SCENARIO)?;
+    let lab = open(ctx, SQL_SCENARIO)?;
     let window = &lab.ctx.window;
     window.click_center(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
-    // A script of several statements is imported all or nothing. This one fails as `t` exists.
-    type_and_press(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
-    lab.wait_for_text(".sql-error", "No statements were run")?;
     // The planner cannot tell that this query exceeds the limit of 200 million processed rows, so
     // it starts running and shows its progress toward that limit.
     let endless = "select count(*) from generate_series(1, 1000000) a where exists \
         (select 1 from generate_series(a, a + 1000000) b where b < 0)";
-    type_and_press(&lab, endless, "Control+Enter")?;
+    write_statement(&lab, endless)?;
     lab.wait_for_text("[data-role=sql-rows-processed]", "The limit is 200")?;
-    window.key("Escape")?;
+    window.click("[data-role=sql-cancel]")?;
     lab.wait_for("the cancellation", |lab| {
         Ok(lab.ctx.window.find_all("[data-role=sql-long-running]")?.is_empty())
     })?;
@@ -156,7 +163,7 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     // An oversized cross join is rejected up front.
     let cross_join =
         "select count(*) from generate_series(1, 1000000) a, generate_series(1, 1000000) b";
-    type_and_press(&lab, cross_join, "Control+Enter")?;
+    write_statement(&lab, cross_join)?;
     lab.wait_for_text("[data-role=sql-statement]", "work limit of 200000000 rows")
 }
 
@@ -166,7 +173,7 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     // These statements would take hours to run.
     let endless = "every 10ms from 1s until 2900ms bob: run \"select count(*) from generate_series(1, 1000000) a \
         where exists (select 1 from generate_series(a, a + 1000000) b where b < 0)\"\n";
-    let lab = lab::open(ctx, &format!("{SQL_SCENARIO}{endless}"))?;
+    let lab = open(ctx, &format!("{SQL_SCENARIO}{endless}"))?;
     // The statement takes a few milliseconds to reach the gateway and obtain a snapshot.
     lab.wait_for_text("[data-role=halted]", "halted before a slow statement at 1.00")?;
     lab.wait_for_text("[data-role=halted] [data-role=sql-rows-processed]", "The limit is 200")?;
@@ -182,7 +189,7 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
         "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
     // At the default cost per row, the gateway would compute for longer than the run lasts.
     let scenario = SQL_SCENARIO.replace("3s", "2s").replace("3 shards", "3 shards, row 0us");
-    let lab = lab::open(ctx, &format!("{scenario}{long}"))?;
+    let lab = open(ctx, &format!("{scenario}{long}"))?;
     // After the dry run, the notice quotes the slow statement, followed by its result.
     lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
     // The count includes an invariant that is checked without an `expect`.
@@ -219,16 +226,19 @@ pub(super) fn workload_survives_join_and_leader_crash(
     window.find(".leader[data-replica=s0]")?;
     wait_for_more_commits(&lab, 200)?;
     lab.wait_for_text("[data-role=machine]", "down")?;
-    window.click("[data-role=sql-workload-stop]")?;
-    lab.wait_for_text("[data-role=sql-workload]", "stopped")?;
     lab.pause()?;
     let lab::LabPage { ctx } = lab;
     accessibility::audit_both_themes(ctx)
 }
 
-fn wait_for_more_commits(lab: &lab::LabPage<'_, '_>, count: u64) -> Result<(), String> {
-    let script = "return Number(document.querySelector('[data-commits]')?.dataset.commits ?? 0)";
-    let commits = || lab.ctx.window.run(script, &[]).map(|value| value.as_u64().unwrap_or(0));
+/// The statements view counts the commits. Returns to the cluster afterwards.
+pub(super) fn wait_for_more_commits(lab: &lab::LabPage<'_, '_>, count: u64) -> Result<(), String> {
+    let window = lab.ctx.window;
+    window.click("[data-role=show-statements]")?;
+    window.find("[data-commits]")?;
+    let script = "return Number(document.querySelector('[data-commits]').dataset.commits)";
+    let commits = || window.run(script, &[]).map(|value| value.as_u64().unwrap_or(0));
     let goal = commits()? + count;
-    lab.wait_for(&format!("{goal} commits"), |_| Ok(commits()? >= goal))
+    lab.wait_for(&format!("{goal} commits"), |_| Ok(commits()? >= goal))?;
+    window.click("[data-role=show-cluster]")
 }

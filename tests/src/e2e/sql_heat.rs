@@ -1,4 +1,4 @@
-//! Browser test of the SQL heat map.
+//! Browser test of a hot key: its diagnosis, the heat map and a cure.
 
 use super::transfers::seek_to_end;
 use super::{TestContext, accessibility, lab};
@@ -11,13 +11,14 @@ end 2s
 
 pub(super) fn leads_from_hot_cell_to_cure(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SCENARIO)?;
-    lab.ctx.window.click("[data-role=toggle-console]")?;
+    lab.ctx.window.click("[data-role=show-statements]")?;
     seek_to_end(&lab)?;
+    lab.wait_for_text("[data-role=sql-diagnosis]", "ask for posts.id = 1")?;
+    lab.ctx.window.click("[data-role=sql-show-load]")?;
     lab.wait_for_text("[data-role=sql-heat]", "From 0 to 2")?;
     lab.focus_and_press("[data-role=sql-heat-frame]", "ArrowRight")?;
-    lab.wait_for_text("[data-role=sql-heat-status]", "posts.id = 1 is hot")?;
     lab.wait_for_text("[data-role=sql-heat-keys]", "likes + 1 where id = 1")?;
-    lab.ctx.window.click("[data-role=sql-cure-buffer]")?;
+    lab.ctx.window.click("[data-role=sql-cure]")?;
     lab.wait_for_scenario_text("4 shards, 1 worker")?;
     lab.wait_for_scenario_text("buffer posts")?;
     lab.ctx.window.click("[data-role=undo]")?;

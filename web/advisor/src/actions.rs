@@ -2,6 +2,7 @@
 
 use leptos::prelude::*;
 use shardlab_ui::export::download_bytes;
+use shardlab_ui::player::StageMode;
 use shardlab_ui::url::UrlState;
 use shardlab_ui::widgets::button::Button;
 
@@ -12,13 +13,16 @@ pub(crate) fn card(state: State) -> AnyView {
     // The scenario of a stale answer would run a design that ignores the latest choices.
     let link = Memo::new(move |_| {
         let scenario = state.scenario.get()?.ok().filter(|_| !state.is_stale())?;
-        let url =
-            UrlState { encoded_scenario: scenario.link, builder: true, ..UrlState::default() };
+        let url = UrlState {
+            encoded_scenario: scenario.link,
+            stage_mode: Some(StageMode::Statements),
+            ..UrlState::default()
+        };
         Some(url.to_fragment())
     });
     let playground_note = move || match state.scenario.get() {
         Some(Err(reason)) => format!("The playground cannot run this design: {reason}."),
-        _ => "Watch this design on a simulated cluster, with generated rows.".to_owned(),
+        _ => "See where each statement goes under this design, with generated rows.".to_owned(),
     };
     let download = move |()| {
         if let Err(error) = untrack(|| download_all(state)) {

@@ -19,7 +19,7 @@ use shardlab_runtime::session::{LinkError, Session, decode_link};
 use shardlab_ui::download::Download;
 use shardlab_ui::lab::{Labs, use_labs};
 use shardlab_ui::player::playback::wall_clock_ms;
-use shardlab_ui::player::{Player, StageMode, speed};
+use shardlab_ui::player::{Player, speed};
 use shardlab_ui::shell;
 use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
@@ -268,9 +268,7 @@ fn restore(player: Player, text: &str, url_state: &UrlState) {
     player.pause();
     player.seek(url_state.time_micros.unwrap_or(0));
     player.selection.set(url_state.selection.clone());
-    player
-        .stage_mode
-        .set(url_state.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
+    player.stage_mode.set(url_state.stage_mode.unwrap_or_else(|| player.default_stage_mode()));
 }
 
 /// Writes the player's state to the URL. `synced_link` is the link that the URL had when it was

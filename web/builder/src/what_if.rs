@@ -2,6 +2,7 @@
 
 use shardlab_base::{Duration, Time};
 use shardlab_runtime::lab::Registry;
+use shardlab_runtime::scenario::When;
 use shardlab_runtime::scenario::end::MAX_END;
 use shardlab_runtime::session::{Session, WhatIf};
 
@@ -30,6 +31,24 @@ pub fn current(session: &Session) -> WhatIf {
     match WhatIf::read(session.labs(), &text) {
         Some(open) if session.is_endless() => WhatIf { until: open.until.max(until), ..open },
         Some(open) => open,
+        None => WhatIf { before: text.clone(), changed: text, until },
+    }
+}
+
+/// Like [`current`], for a comparison of designs. The cost of a statement soon settles, so an endless run
+/// is compared only until a little after its last action, however long the user has watched it.
+#[must_use]
+pub fn of_design(session: &Session) -> WhatIf {
+    let times = session.scenario().statements.iter().filter_map(|statement| match statement.when {
+        When::At(at) => Some(at),
+        _ => None,
+    });
+    let settled = times.max().unwrap_or_default() + MIN_DURATION + MIN_DURATION;
+    let settled = Time(settled.0.next_multiple_of(Duration::seconds(1).0)).min(MAX_END);
+    let until = if session.is_endless() { settled } else { session.scenario().finite_end() };
+    let text = session.text().to_owned();
+    match WhatIf::read(session.labs(), &text) {
+        Some(open) => WhatIf { until: open.until.max(until), ..open },
         None => WhatIf { before: text.clone(), changed: text, until },
     }
 }

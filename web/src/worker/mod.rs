@@ -12,6 +12,8 @@ mod summarize;
 mod sweep;
 
 use js_sys::{Function, Promise};
+use shardlab::labs::sql::language::own_tables;
+use shardlab_ui_sql::statements::trials::OwnTablesJob;
 use shardlab_worker::compare::CompareJob;
 use shardlab_worker::dry_run::DryRunJob;
 use shardlab_worker::grade::GradeJob;
@@ -96,6 +98,11 @@ async fn run_request(request: Request) -> Result<(), String> {
         Request::HistorySelection(job) => run_in!(jobs, job: Selection => history::select(&job)),
         Request::Compare(job) => run_in!(placement, job: CompareJob => compare::run(job)),
         Request::DryRun(job) => run_in!(sql, job: DryRunJob => dry_run::run(job)),
+        Request::Profile(job) => run_in!(sql, job: SummarizeJob => summarize::profile(job).await),
+        // Only the advisor's part has the importer and the generator of rows, which are large.
+        Request::OwnTables(schema) => {
+            run_in!(advisor, schema: String => respond::<OwnTablesJob>(own_tables::scenario(&schema)));
+        }
         Request::Advise(job) => run_in!(advisor, job: Encoded => advisor::run(job.decode()).await),
         Request::ShareAdvice(job) => {
             run_in!(advisor, job: Encoded => advisor::share::run(&job.decode()));
@@ -116,12 +123,13 @@ fn scenario_of(request: &Request) -> Option<String> {
         | Request::ParameterSweep(ParameterSweepJob { scenario, .. })
         | Request::Compare(CompareJob { scenario, .. })
         | Request::DryRun(DryRunJob { scenario, .. }) => Some(scenario.clone()),
-        Request::Summarize(job) => job.scenarios.first().cloned(),
+        Request::Summarize(job) | Request::Profile(job) => job.scenarios.first().cloned(),
         Request::LoadTest(job) => load_test::scenario(job),
         // The trials of one answer differ only in their seeds.
         Request::Grade(job) => job.trials.first()?.scenario().map(str::to_owned),
         Request::GradeProgram(_) => Some(shardlab_ui_program::STARTER_DECLARATION.to_owned()),
         Request::Advise(_)
+        | Request::OwnTables(_)
         | Request::ShareAdvice(_)
         | Request::History(_)
         | Request::HistorySelection(_) => None,

@@ -199,8 +199,15 @@ async fn shards() {
 }
 
 async fn sql() {
+    click("[data-role=show-statements]").await;
     expect_text("[data-role=sql-tables]", "orders").await;
-    fill("[data-role=sql-text]", "select max(customer) * 2 from orders where customer = 432").await;
+    click("[data-role=sql-write]").await;
+    // This page has no CodeMirror, so the editor stays a text area.
+    fill(
+        "[data-role=sql-editor] textarea",
+        "select max(customer) * 2 from orders where customer = 432",
+    )
+    .await;
     click("[data-role=sql-run]").await;
     expect_count("[data-role=sql-result] td", 1).await;
     expect_text("[data-role=sql-result] td", "864").await;

@@ -70,6 +70,12 @@ impl Labs {
         self.views().filter(|ui| ui.is_used_by(session))
     }
 
+    /// The statements view, if one of the scenario's labs has it.
+    #[must_use]
+    pub fn statements_view(&self, session: &Session) -> Option<StatementsView> {
+        self.used_by(session).find_map(|ui| ui.statements)
+    }
+
     /// A download without which the scenario `text` cannot run, if one is still missing.
     #[must_use]
     pub fn missing_download(&self, text: &str) -> Option<Download> {
@@ -139,6 +145,7 @@ pub struct LabUi {
     pub closeup: Option<fn(Player, usize) -> AnyView>,
     /// Renders the load on the machines of the cluster with this index.
     pub load_picture: Option<fn(Player, usize) -> AnyView>,
+    pub statements: Option<StatementsView>,
     /// Renders the objects that the lab's declarations introduce, which need no cluster. Takes
     /// whether to render a thumbnail.
     pub declaration_sheets: Option<fn(Player, bool) -> AnyView>,
@@ -196,6 +203,7 @@ impl LabUi {
         picture: None,
         closeup: None,
         load_picture: None,
+        statements: None,
         declaration_sheets: None,
         halted_view: None,
         console: None,
@@ -246,6 +254,18 @@ pub struct PlottedMetric {
     pub keyword: &'static str,
     pub title: &'static str,
 }
+
+/// The view of where the statements of a scenario go, and what they cost.
+#[derive(Clone, Copy)]
+pub struct StatementsView {
+    pub view: fn(Player) -> AnyView,
+    /// Whether the scenario is about its statements, and so opens on this view.
+    pub opens_first: fn(&Session) -> bool,
+}
+
+/// A page provides this as context if it shows the result of a what-if, so that a view may open one.
+#[derive(Clone, Copy)]
+pub struct OffersWhatIf;
 
 /// Describes a part of a sheet that the stage's toolbar opens and closes, so that the cluster has
 /// the room until the user asks for more.

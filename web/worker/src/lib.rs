@@ -48,6 +48,10 @@ pub enum Request {
     ParameterSweep(parameter_sweep::ParameterSweepJob),
     /// Runs one side of a what-if.
     Summarize(summarize::SummarizeJob),
+    /// Like `Summarize`, and also profiles the run's SQL statements.
+    Profile(summarize::SummarizeJob),
+    /// Writes a scenario for the tables that this text defines.
+    OwnTables(String),
     /// Simulates a capacity plan.
     LoadTest(load_test::LoadTestJob),
     /// Compares placement strategies.

@@ -31,7 +31,7 @@ use shardlab_base::text::{Diagnostic, Line, ParseResult, Reader};
 const MAX_CLAIMS: usize = 4;
 const MAX_QUOTATIONS: usize = 5;
 const MAX_TARGETS: usize = 16;
-const VIEWS: [&str; 5] = ["nodes", "closeup", "messages", "history", "results"];
+const VIEWS: [&str; 6] = ["nodes", "statements", "closeup", "messages", "history", "results"];
 const OPTIONS: [&str; 10] =
     ["verdict", "at", "view", "node", "shard", "row", "entry", "transfer", "statement", "part"];
 

@@ -31,7 +31,7 @@ mod values;
 
 pub use insert::{InsertHead, with_conflict_fallback};
 pub use population::Population;
-pub use script::{FillScript, fill_script};
+pub use script::{Batch, FillScript, fill_script};
 pub use values::{Cell, Values, to_cell};
 
 #[cfg(test)]

@@ -22,10 +22,10 @@ fn first_column(cluster: &mut Cluster, query: &str) -> Vec<String> {
 /// Creates a schema and runs its fill script, which must cover every table.
 fn filled(schema: &str) -> Cluster {
     let mut cluster = cluster(schema);
-    let script = fill_script(cluster.clone(), 0, |_| None).unwrap();
+    let script = fill_script(&mut cluster.clone(), /* scale */ 1);
     assert!(script.warnings.is_empty(), "{script:#?}");
-    for statement in &script.statements {
-        cluster.run(statement).unwrap();
+    for batch in &script.batches {
+        cluster.run(&batch.sql).unwrap();
     }
     cluster
 }
@@ -108,9 +108,9 @@ fn script_uses_the_whole_range_of_a_check() {
 
 #[test]
 fn script_explains_skipped_tables() {
-    let script = fill_script(cluster("create table t (n int)"), 0, |_| Some("it is busy")).unwrap();
-    assert!(script.statements.is_empty());
-    assert_eq!(script.warnings, ["Skipped t: it is busy."]);
+    let script = fill_script(&mut cluster("create table t (n int not null check (n < n))"), 1);
+    assert!(script.batches.is_empty());
+    assert!(script.warnings[0].starts_with("Skipped t: "), "{script:?}");
 }
 
 #[test]
@@ -146,8 +146,8 @@ fn population_follows_checks_and_common_values() {
 fn keys_copied_from_an_identity_are_joined_instead_of_assumed() {
     let schema = "create table a (id serial primary key); \
         create table b (id int primary key references a); create table c (b_id int references b)";
-    let script = fill_script(cluster(schema), 0, |_| None).unwrap();
-    assert!(script.statements[2].contains(" join "), "{script:#?}");
+    let script = fill_script(&mut cluster(schema), /* scale */ 1);
+    assert!(script.batches[2].contains(" join "), "{script:#?}");
 }
 
 #[test]

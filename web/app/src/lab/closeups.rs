@@ -1,4 +1,5 @@
-//! Shows the [close-up](shardlab_ui::closeup) or the load picture of each cluster, side by side.
+//! Shows the [close-up](shardlab_ui::closeup) or the load picture of each cluster, side by side,
+//! and the statements view, which covers all clusters at once.
 
 use leptos::prelude::*;
 use serde::Serialize;
@@ -57,6 +58,16 @@ pub fn Closeups(player: Player) -> impl IntoView {
 pub fn LoadPictures(player: Player) -> impl IntoView {
     let frames = frames(player, LOAD_PICTURE, "load-area", "Load");
     view! { <div class="closeups" data-role="load-pictures">{frames}</div> }
+}
+
+#[component]
+pub fn Statements(player: Player) -> impl IntoView {
+    let exists = player.watch_text(move |session| player.labs.statements_view(session).is_some());
+    move || match exists.get().then(|| player.read(|session| player.labs.statements_view(session)))
+    {
+        Some(Some(statements)) => untrack(|| (statements.view)(player)),
+        _ => view! { <p class="muted">"This scenario has no SQL cluster."</p> }.into_any(),
+    }
 }
 
 /// One frame for each cluster. `class` and `label` belong to the element around its picture.

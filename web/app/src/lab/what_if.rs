@@ -14,6 +14,7 @@ pub mod bar;
 use leptos::prelude::*;
 use shardlab_builder::what_if;
 use shardlab_runtime::scenario::what_if::without_invalid_actions;
+use shardlab_ui::lab::OffersWhatIf;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::comparison::{Comparison, RunSummary, SEED_COUNT};
 use shardlab_ui::player::session::{Session, WhatIf};
@@ -146,6 +147,7 @@ impl WhatIfState {
         });
         let state = Self { player, what_if, runners, comparison };
         provide_context(state);
+        provide_context(OffersWhatIf);
         state
     }
 

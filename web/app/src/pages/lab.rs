@@ -77,6 +77,7 @@ pub fn Lab(
             class:embed=embed
             class:is-playground=is_playground
             class:endless=is_endless
+            class:shows-statements=move || player.stage_mode.get() == StageMode::Statements
             class:no-machines=move || !has_machines.get()
             class:no-script=move || !has_drawer()
             class:no-inspector=move || !page.inspector.is_open.get()
@@ -113,7 +114,7 @@ pub fn url_state_of(player: Player, embed: bool) -> UrlState {
         time_micros: Some(player.read(Session::seek_target).0),
         selection: player.selection.get_untracked(),
         stage_mode: Some(player.stage_mode.get_untracked())
-            .filter(|mode| *mode != player.read(StageMode::default_for)),
+            .filter(|mode| *mode != player.default_stage_mode()),
         embed,
         builder: false,
     }
@@ -164,9 +165,7 @@ pub fn open_player(labs: &'static Labs, text: &str, url_state: &UrlState) -> Pla
         player.seek(micros);
     }
     player.selection.set(url_state.selection.clone());
-    player
-        .stage_mode
-        .set(url_state.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
+    player.stage_mode.set(url_state.stage_mode.unwrap_or_else(|| player.default_stage_mode()));
     player.request_frames();
     player
 }

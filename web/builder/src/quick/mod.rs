@@ -8,13 +8,12 @@
 //! moving that to 80 yields `change-traffic web: 80/s` at the playhead.
 //!
 //! `sliders` chooses the stops of the sliders, `workload` reads and replaces SQL workloads, and
-//! `cure` offers relief for a hot key. `workload_text` serves the SQL console's workload editor.
+//! `cure` offers relief for a hot key.
 
 pub(crate) mod cure;
 mod sliders;
 pub(crate) mod workload;
 mod workload_cost;
-pub mod workload_text;
 
 pub use cure::{Cure, cure};
 

@@ -5,7 +5,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_builder::live::Past;
 use shardlab_builder::parts;
 use shardlab_builder::presets::{PRODUCTS, Preset, SYSTEMS};
-use shardlab_builder::quick::{self, Cure, Setting, workload_text};
+use shardlab_builder::quick::{self, Cure, Setting};
 use shardlab_runtime::scenario::parse;
 use shardlab_runtime::session::Session;
 
@@ -106,42 +106,10 @@ fn a_cache_is_offered_only_for_a_hot_key_that_is_read() {
 }
 
 #[test]
-fn the_workload_draft_is_valid_and_keeps_the_changes_so_far() {
-    let command =
-        |text: &str| workload_text::command(LABS, &workload_text::draft(&past(text), text));
-    for text in SYSTEMS.iter().chain(PRODUCTS).map(Preset::scenario) {
-        assert_eq!(command(&text).err(), None, "{text}");
-    }
-    let changed = "sql 1 shard\nworkload 50/s, \"select :k\", k uniform of 9\n\
-        at 1s change-workload 80/s, k hot 50% of 9\nat 9s change-workload 5/s\n";
-    assert_eq!(command(changed).unwrap(), "workload 80/s, \"select :k\", k hot 50% of 9");
-}
-
-#[test]
-fn a_mistyped_workload_is_explained() {
-    for (input, words) in [
-        ("crash n1", "starts with `workload`"),
-        ("workload bank, clients 8", "the number comes first"),
-        ("workload \"select 1", "quotation mark"),
-    ] {
-        let error = workload_text::command(LABS, input).unwrap_err();
-        assert!(error.contains(words), "{error}");
-    }
-}
-
-#[test]
 fn a_closed_loop_and_a_single_client_outlast_a_change_of_workload() {
     let text = "sql 1 shard\nworkload bank, 5/s, 1 client\nat 1s change-workload closed\n";
     let statement = setting(&past(text), text, "Workload").statement(&past(text), text, "tpcc");
     assert_eq!(statement.unwrap(), "workload tpcc, closed, 1 client");
-    assert_eq!(workload_text::draft(&past(text), text), "workload bank,\nclosed,\n1 client");
-}
-
-#[test]
-fn the_workload_draft_keeps_a_changed_mix() {
-    let text = "sql 1 shard\nworkload ycsb-a\nat 1s change-workload mix 80% read 20% update\n";
-    let draft = workload_text::draft(&past(text), text);
-    assert_eq!(draft, "workload ycsb-a,\nmix 80% read 20% update");
 }
 
 #[test]

@@ -13,7 +13,6 @@
 
 #![allow(clippy::needless_pass_by_value, reason = "components own their props")]
 
-pub mod code_editor;
 pub mod console;
 mod message;
 mod panel;
@@ -27,11 +26,21 @@ use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
-pub use code_editor::{CodeEditor, CodeError, CodeErrors};
 pub use console::Console;
 pub use shardlab_lab_program::Position;
 pub use shardlab_lab_program::view::view_model::has_history;
+use shardlab_ui::widgets::code_editor::Language;
+pub use shardlab_ui::widgets::code_editor::{CodeEditor, CodeError, CodeErrors};
 pub use shardlab_web_quickjs as quickjs;
+
+/// The language of programs, with help for the functions that a node can call.
+pub const JAVASCRIPT: Language = Language::JavaScript {
+    api: || {
+        let entries =
+            shardlab_exercises::api_entries(include_str!("../../../../static/exercises/api.md"));
+        serde_wasm_bindgen::to_value(&entries).expect("the entries contain only plain data")
+    },
+};
 
 /// The cluster that is offered when a scenario has none.
 pub const STARTER_DECLARATION: &str = r#"program 3 nodes """

@@ -25,9 +25,15 @@ pub(crate) fn SelectionActions(cluster: Cluster, picture: Picture) -> impl IntoV
             cluster.run_sql(ADMIN_CLIENT, &format!("alter cluster split shard {shard}"));
         }
     };
+    let add_shard = move || {
+        view! {
+            <Button label="Add shard" icon="plus" class="small plain" data_role="add-shard"
+                on_press=move |()| cluster.run_sql(ADMIN_CLIENT, "alter cluster add shard") />
+        }
+    };
     view! {
         {drain_button(cluster, picture)}
-        <Show when=move || picture.selected_shard.read().is_some()>
+        <Show when=move || picture.selected_shard.read().is_some() fallback=add_shard>
             <Button label="Split" class="small" data_role="sql-split" disabled=is_resharding
                 on_press=split />
         </Show>
@@ -81,15 +87,5 @@ fn drain_button(cluster: Cluster, picture: Picture) -> impl IntoView {
         <Show when=move || !label.read().is_empty()>
             <Button label class="small" data_role="sql-drain" on_press />
         </Show>
-    }
-}
-
-/// The button that adds a shard.
-#[component]
-pub(crate) fn AddShard(cluster: Cluster) -> impl IntoView {
-    let add_shard = move |()| cluster.run_sql(ADMIN_CLIENT, "alter cluster add shard");
-    view! {
-        <Button label="Add shard" icon="plus" class="small" data_role="add-shard"
-            on_press=add_shard />
     }
 }

@@ -1,15 +1,10 @@
-//! Views of the distributed SQL lab: workloads, topology, data distribution, editor, results and
-//! plans.
+//! Views of the distributed SQL lab.
 //!
-//! Each cluster is shown as a workbench with four areas. All but the first form the *console*,
-//! which opens on demand. This file assembles them:
-//!
-//! | Area | Modules |
-//! | --- | --- |
-//! | cluster | `topology`, `regions`, `actions`, `parts`, `jobs`, `progress` |
-//! | output | `workload`, `heat`, `statements`, `result_table`, `plan`, `waterfall` |
-//! | input | `editor`, `dry_run`, `history` |
-//! | schema | `tables`, `table_chart`, `fill` |
+//! | View | Question | Modules |
+//! | --- | --- | --- |
+//! | cluster | What happens when it breaks? | `topology`, `regions`, `actions`, `parts`, `jobs`, `progress` |
+//! | statements | Is this a good design? | `statements`, `dry_run` |
+//! | lessons | How does it work? | `closeup`, `diagram`, `load` |
 //!
 //! # Terms
 //!
@@ -28,30 +23,22 @@ mod closeup;
 pub mod cluster;
 mod diagram;
 pub mod dry_run;
-pub mod editor;
-mod fill;
-mod heat;
 mod highlight;
-mod history;
 mod jobs;
 mod load;
 mod parts;
-pub mod plan;
 pub mod progress;
 mod regions;
-pub mod result_table;
 pub mod statements;
 mod table_chart;
-pub mod tables;
+mod thumbnail;
 pub mod topology;
-mod waterfall;
-pub mod workload;
 
 use leptos::prelude::*;
 use shardlab_lab_sql::Process;
 use shardlab_lab_sql::view::inspect::SqlClusterView;
 use shardlab_layout::unit;
-use shardlab_ui::lab::{Console, ConsoleOpen, LabUi, MAX_STACKED_DESIGNS};
+use shardlab_ui::lab::{LabUi, StatementsView};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 use wasm_bindgen::JsCast;
@@ -74,9 +61,9 @@ pub const UI: LabUi = LabUi {
     load_picture: Some(load::picture),
     halted_view: Some(|player| view! { <Halted player /> }.into_any()),
     compares_designs: true,
-    console: Some(Console {
-        label: "SQL console",
-        starts_open: |session| !shardlab_lab_sql::view::setup::has_only_workload(session),
+    statements: Some(StatementsView {
+        view: statements::view,
+        opens_first: shardlab_lab_sql::view::setup::has_only_scripts,
     }),
     builder: Some(parts::form::sections),
     part_forms: Some(parts::draft::sections),
@@ -90,69 +77,16 @@ pub const UI: LabUi = LabUi {
     ..LabUi::DEFAULT
 };
 
-/// The workbench of one cluster. Only the first visible cluster has the query editor, which
-/// addresses all of them.
 #[component]
 fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoView {
     let cluster = cluster::Cluster::new(player, index);
-    let all = player.read(Session::clusters_of::<Process>);
-    // With many clusters, the stage shows one at a time, so each is the first visible one.
-    let is_first = all.first() == Some(&index) || all.len() > MAX_STACKED_DESIGNS;
-    let selection = history::Selection::new(cluster);
     if is_thumbnail {
-        return thumbnail(cluster, selection).into_any();
+        return thumbnail::sheet(cluster);
     }
-    let editor = is_first.then(editor::SqlEditor::default);
-    let console_open = use_context::<ConsoleOpen>();
-    let has_console = move || console_open.is_none_or(|ConsoleOpen(is_open)| is_open.get());
     view! {
-        <section class="sheet sql" data-sheet="sql" tabindex="-1">
-            <div class="workbench">
-                {overview(cluster).into_any()}
-                <Show when=has_console>{untrack(|| console(cluster, selection, editor))}</Show>
-            </div>
-        </section>
+        <section class="sheet sql" data-sheet="sql" tabindex="-1">{overview(cluster).into_any()}</section>
     }
     .into_any()
-}
-
-/// The editor, the selected statement, the workload and the tables. The state of `editor` outlives
-/// this view, so closing the console loses no draft.
-fn console(
-    cluster: cluster::Cluster,
-    selection: history::Selection,
-    editor: Option<editor::SqlEditor>,
-) -> AnyView {
-    let cluster::Cluster { player, index, view: cluster_view } = cluster;
-    view! {
-        <div class="workbench-console" data-role="sql-console">
-            <div class="workbench-input">
-                {editor.map(|editor| view! { <editor::QueryForm player cluster_view editor /> })}
-                {history::history(selection).into_any()}
-            </div>
-            <div class="workbench-output">
-                {statements::result(selection, editor).into_any()}
-                {statements::execution(selection, index).into_any()}
-                <workload::WorkloadStatus cluster />
-                {editor.is_some().then(|| view! { <workload::WorkloadEditor player /> })}
-                {heat::panel(cluster)}
-            </div>
-            {tables::schema_tree(cluster, editor.is_some()).into_any()}
-        </div>
-    }
-    .into_any()
-}
-
-fn thumbnail(cluster: cluster::Cluster, selection: history::Selection) -> impl IntoView {
-    view! {
-        <section class="sheet sql" data-sheet="sql">
-            <h3>{move || cluster.view.with(title)}</h3>
-            <topology::Topology cluster is_thumbnail=true />
-            <workload::WorkloadStatus cluster />
-            {tables::thumbnail(cluster)}
-            {statements::thumbnail(selection)}
-        </section>
-    }
 }
 
 /// The cluster picture, with the controls and the activity of the whole cluster.
@@ -162,11 +96,8 @@ fn overview(cluster: cluster::Cluster) -> impl IntoView {
         (!text.is_empty()).then(|| view! { <p data-role="sql-open-transactions">{text}"."</p> })
     };
     view! {
-        <div class="workbench-cluster">
-            <div class="sql-header">
-                <h3>{move || cluster.view.with(title)}</h3>
-                <actions::AddShard cluster />
-            </div>
+        <div class="sql-cluster">
+            <h3 class="sql-header">{move || cluster.view.with(title)}</h3>
             {regions::map(cluster)}
             <topology::Topology cluster is_thumbnail=false />
             {parts::status(cluster)}

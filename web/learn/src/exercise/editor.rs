@@ -66,7 +66,7 @@ pub(super) fn view(bench: Workbench) -> AnyView {
             {replacement_note(bench)}
         </div>
         <div class="build-editor">
-            <CodeEditor text=draft.text label="Your program" errors=bench.errors
+            <CodeEditor language=shardlab_ui_program::JAVASCRIPT text=draft.text label="Your program" errors=bench.errors
                 opens_at_todo=has_starter go_to=bench.cursor_target
                 on_change=move |text| draft.edit(text) on_run=move |()| run::start(bench) />
         </div>

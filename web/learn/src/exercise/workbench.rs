@@ -14,6 +14,7 @@ use leptos::prelude::*;
 use leptos_use_event_listener::use_event_listener;
 use shardlab_exercises::{Catalog, Exercise};
 use shardlab_ui::lab::RequestedCodeLocation;
+use shardlab_ui::widgets::code_editor;
 use shardlab_ui::widgets::live_region::LiveRegion;
 use shardlab_ui::widgets::notice::{Notice, NoticeBar, NoticeLevel};
 use shardlab_ui::widgets::splitter::{PanelWidth, Splitter};
@@ -45,7 +46,7 @@ pub(super) struct Workbench {
     /// The errors that the editor marks.
     pub(super) errors: RwSignal<CodeErrors>,
     /// Setting this moves the editor's cursor.
-    pub(super) cursor_target: RwSignal<Option<Position>>,
+    pub(super) cursor_target: RwSignal<Option<code_editor::Position>>,
     pub(super) notice: RwSignal<Option<Notice>>,
     /// The latest result for screen readers, which would miss it in a hidden panel.
     announcement: RwSignal<String>,
@@ -57,11 +58,11 @@ impl Workbench {
         self.announcement.update(|last| *last = distinct_from(last, message));
     }
 
-    pub(super) fn go_to_code(self, position: Position) {
+    pub(super) fn go_to_code(self, Position { line, column }: Position) {
         self.panels.show(panels::CODE);
         // A hidden editor can neither scroll nor take the focus.
         request_animation_frame(move || {
-            self.cursor_target.try_set(Some(position));
+            self.cursor_target.try_set(Some(code_editor::Position { line, column }));
         });
     }
 

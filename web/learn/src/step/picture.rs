@@ -4,7 +4,7 @@
 //! whole, such as a comparison, shows the [`picture`] with the lab's playback controls.
 
 use leptos::prelude::*;
-use shardlab_app::lab::closeups::{Closeups, LoadPictures};
+use shardlab_app::lab::closeups::{Closeups, LoadPictures, Statements};
 use shardlab_app::lab::inspector::Inspector;
 use shardlab_app::lab::playback_controls::PlaybackControls;
 use shardlab_app::lab::results::Results;
@@ -140,6 +140,7 @@ pub(crate) fn drawing(player: Player) -> AnyView {
         <Show when=move || mode.get() == StageMode::Nodes>
             <div class="stages"><Stage player /></div>
         </Show>
+        <Show when=move || mode.get() == StageMode::Statements><Statements player /></Show>
         <Show when=move || mode.get() == StageMode::Closeup><Closeups player /></Show>
         <Show when=move || mode.get() == StageMode::Load><LoadPictures player /></Show>
         <Show when=move || mode.get() == StageMode::Messages><SpaceTime player /></Show>

@@ -47,7 +47,7 @@ impl Run {
         };
         let run = Self::new(&text, step.view());
         let is_view_unspecified = section.meta.view.is_none() && !step.is_sequential();
-        if is_view_unspecified && run.player.read(StageMode::default_for) == StageMode::Results {
+        if is_view_unspecified && run.player.default_stage_mode() == StageMode::Results {
             run.player.stage_mode.set(StageMode::Results);
         }
         Some(run)
@@ -60,6 +60,9 @@ impl Run {
         self.player.stage_mode.set(match view {
             View::Closeup if has_closeup => StageMode::Closeup,
             View::Load if has_load => StageMode::Load,
+            View::Console if self.player.default_stage_mode() == StageMode::Statements => {
+                StageMode::Statements
+            }
             View::Closeup | View::Nodes | View::Load | View::Console => StageMode::Nodes,
             View::Messages => StageMode::Messages,
             View::History => StageMode::History,

@@ -449,6 +449,12 @@ impl Player {
         self.sync_text();
     }
 
+    /// The view on which the scenario opens.
+    #[must_use]
+    pub fn default_stage_mode(self) -> StageMode {
+        self.read(|session| StageMode::default_for(self.labs, session))
+    }
+
     /// Whether all verdicts are hidden, even past ones, so as not to spoil a narrated scenario.
     pub fn hides_verdicts(self) -> bool {
         let has_captions = || self.timeline_lanes.with(|lanes| !lanes.captions.is_empty());

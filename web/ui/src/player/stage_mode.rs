@@ -2,12 +2,16 @@
 
 use shardlab_runtime::session::Session;
 
+use crate::lab::Labs;
+
 /// The view of the run that the stage shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum StageMode {
     /// Diagram of the clusters' nodes.
     #[default]
     Nodes,
+    /// The costs and paths of SQL statements.
+    Statements,
     /// The lab's picture of individual rows, keys or entries.
     Closeup,
     /// The work that reaches each machine, beside charts of throughput and latency.
@@ -25,6 +29,7 @@ impl StageMode {
     pub fn encode(self) -> &'static str {
         match self {
             Self::Nodes => "nodes",
+            Self::Statements => "statements",
             Self::Closeup => "closeup",
             Self::Load => "load",
             Self::Messages => "messages",
@@ -35,8 +40,15 @@ impl StageMode {
 
     #[must_use]
     pub fn decode(name: &str) -> Option<Self> {
-        let all =
-            [Self::Nodes, Self::Closeup, Self::Load, Self::Messages, Self::History, Self::Results];
+        let all = [
+            Self::Nodes,
+            Self::Statements,
+            Self::Closeup,
+            Self::Load,
+            Self::Messages,
+            Self::History,
+            Self::Results,
+        ];
         all.into_iter().find(|mode| mode.encode() == name)
     }
 
@@ -49,9 +61,17 @@ impl StageMode {
     /// Scenarios that compare alternatives open on their results. An endless run has no final
     /// results and is there to be watched, so it opens on its nodes.
     #[must_use]
-    pub fn default_for(session: &Session) -> Self {
-        let compares = session.is_comparison() || is_design(session);
-        if compares && !session.is_endless() { Self::Results } else { Self::Nodes }
+    pub fn default_for(labs: &Labs, session: &Session) -> Self {
+        let is_asked_for =
+            session.scenario().evidence.view.as_deref() == Some(Self::Statements.encode());
+        let statements = labs.statements_view(session);
+        if (session.is_comparison() || is_design(session)) && !session.is_endless() {
+            Self::Results
+        } else if statements.is_some_and(|view| is_asked_for || (view.opens_first)(session)) {
+            Self::Statements
+        } else {
+            Self::Nodes
+        }
     }
 }
 

@@ -4,6 +4,7 @@
 //! element sizes, `media` wraps media queries, and `deferred` postpones rendering.
 
 pub mod button;
+pub mod code_editor;
 pub mod collapsible;
 pub mod deferred;
 pub mod editor;

@@ -19,7 +19,6 @@ use alloc::{format, string::String, vec::Vec};
 use generator::{Generator, Query, ROWS};
 use shardlab_base::number::pluralize;
 use shardlab_lab_sql::language::command::to_scenario_line;
-use shardlab_lab_sql::language::fill;
 use shardlab_runtime::lab::Registry;
 use shardlab_runtime::session::Session;
 use shardlab_sql::Dialect;
@@ -98,7 +97,7 @@ pub(super) fn setup(database: &Database) -> Result<Setup, String> {
         return Err("a scenario cannot hold a name that has a double quote".into());
     }
     let shards = database.cluster.shards().len();
-    let run = to_scenario_line(fill::CLIENT, &database.script.join(";\n"));
+    let run = to_scenario_line("loader", &database.script.join(";\n"));
     // Each statement is a string of its own, and gets a line of its own.
     let run = run.replace(";\" \"", &format!(";\"{INDENT}\""));
     let statement_ms = SETUP_MS_PER_STATEMENT + shards / SHARDS_PER_SETUP_MS;

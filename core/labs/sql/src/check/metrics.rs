@@ -25,9 +25,7 @@ use crate::system::event::{SqlEvent, StatementOutcome};
 use crate::system::hosting::observation::{self, ServerDisks};
 use crate::system::service::{LogOutput, SqlService};
 use crate::{Message, Spec};
-use alloc::collections::BTreeSet;
 use alloc::rc::Rc;
-use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::text::contains_keyword;
@@ -64,8 +62,7 @@ pub struct SqlMetrics {
     /// The last `MAX_HISTORY` statements, oldest first.
     pub completed: Vec<CompletedStatement>,
     pub workload: TrafficMetrics,
-    /// The tables that workloads have created, which "Fill tables" skips.
-    pub(crate) workload_tables: BTreeSet<String>,
+    pub(crate) recorder: crate::view::profile::Recorder,
     pub(crate) heat: crate::view::heat::StatementSeries,
     /// The observers of the deployed parts, which keep their own metrics.
     pub parts: Observers,
@@ -268,6 +265,7 @@ impl MetricsCollector for SqlMetrics {
         self.last_event_at = at;
         let meta = EventMeta { at, seq, node };
         observation::report_event(&mut self.parts, meta, event);
+        self.recorder.on_event(event, meta, &self.workload, MAX_HISTORY);
         self.transfer.on_event(event);
         self.errors.observe(event, at);
         if let Some(outcome) = Self::attempt_outcome(event) {
@@ -485,9 +483,8 @@ fn record_sent(metrics: &mut SqlMetrics, message: &Message, transmission: Transm
     } else if let Message::ShardReply(reply) = message {
         metrics.shard_load.on_reply(reply);
         metrics.follower_reads += u64::from(reply.is_from_follower);
-    } else if let Message::Statement(request) = message {
-        metrics.workload_tables.extend(crate::language::fill::created_workload_table(request));
     }
+    metrics.recorder.on_sent(message, transmission);
     let in_workload = metrics.workload.has_traffic();
     if let Some(charge) = metrics.transfer.on_sent(message, transmission, in_workload) {
         metrics

@@ -6,8 +6,7 @@
 //!
 //! The page's SQL editor runs a statement by adding such a line to the scenario. The editor calls
 //! [`completions`] while the user types, [`validate`] to find syntax errors, and
-//! [`to_scenario_line`] to quote the text. Buttons that reshard a table get their SQL from this
-//! module too.
+//! [`to_scenario_line`] to quote the text.
 
 use crate::parts::{Deployment, Revision, parse_quoted_sql};
 use crate::view::inspect::TableView;
@@ -22,9 +21,8 @@ use shardlab_sql::parse::scanner::{Class, scan};
 use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS, parse, without_double_quotes};
 use shardlab_sql::plan::Function;
 pub use shardlab_sql::quote_identifier;
-use shardlab_sql::{Dialect, quote_literal};
-pub use shardlab_sql_import::{ImportWarning, import_schema, needs_import};
-use shardlab_workload::{TrafficSpec, WorkloadChange};
+use shardlab_sql::{Dialect, SqlError};
+use shardlab_workload::{TrafficSpec, WorkloadChange, substitute};
 
 const MAX_COMPLETIONS: usize = 8;
 
@@ -55,8 +53,16 @@ pub struct SqlCommand {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidSql {
     pub message: String,
-    /// The start and end of the offending text, in bytes.
-    pub range: [usize; 2],
+    /// The byte offset of the offending text.
+    pub offset: usize,
+}
+
+impl InvalidSql {
+    pub(crate) fn new(error: &SqlError, text: &str) -> Self {
+        let hint = error.hint.as_ref().map_or_default(|hint| format!("; {hint}"));
+        let offset = error.span.map_or(text.len(), |span| span.start as usize);
+        Self { message: format!("{}{hint}", error.message), offset }
+    }
 }
 
 /// The editor's suggestions for the word at the cursor.
@@ -68,27 +74,20 @@ pub struct Completions<'t> {
     pub candidates: Vec<String>,
 }
 
-/// A cheap test for fragments typical of a pasted schema dump: DDL, the boilerplate of `pg_dump`
-/// and `mysqldump`, or a brace, which suggests a non-SQL schema. May give false positives.
+/// Gives each parameter of a template, such as `:id`, the value 1. All offsets stay the same.
 #[must_use]
-pub fn may_be_schema_dump(text: &str) -> bool {
-    let text = text.to_ascii_lowercase();
-    ["create", "{", "comment on", "lock tables", "pg_catalog"]
-        .iter()
-        .any(|fragment| text.contains(fragment))
+pub fn with_first_values(template: &str) -> String {
+    substitute(template, |name| format!("1{}", " ".repeat(name.len())))
 }
 
 /// Parses `text` and returns the number of its statements.
 pub fn validate(text: &str) -> Result<usize, InvalidSql> {
     match parse(text, Dialect::Postgres) {
         Ok(statements) if statements.is_empty() => {
-            Err(InvalidSql { message: String::from("expected a SQL statement"), range: [0, 0] })
+            Err(InvalidSql { message: String::from("expected a SQL statement"), offset: 0 })
         }
         Ok(statements) => Ok(statements.len()),
-        Err(error) => {
-            let range = error.span.map(|span| [span.start as usize, span.end as usize]);
-            Err(InvalidSql { message: error.render(text), range: range.unwrap_or([text.len(); 2]) })
-        }
+        Err(error) => Err(InvalidSql::new(&error, text)),
     }
 }
 
@@ -145,42 +144,18 @@ pub fn completions<'t>(text_before_cursor: &'t str, tables: &[TableView]) -> Com
     Completions { prefix, candidates }
 }
 
-/// The statement that reshards a table by `column`, or without one makes it a reference table
-/// (copied to every shard).
-///
-/// A table's `vendor` names the database whose hash function it emulates. The statement reuses this
-/// table's, or else any other's, so that equal keys of different tables share a shard.
-#[must_use]
-pub fn reshard_statement(
-    tables: &[TableView],
-    table: &TableView,
-    column: Option<&String>,
-) -> String {
-    let vendor = table.vendor.or_else(|| tables.iter().find_map(|other| other.vendor));
-    let table = quote_identifier(&table.name);
-    let using = vendor.map_or_default(|vendor| format!(" using {vendor}"));
-    let rule = match column {
-        Some(column) => format!("hash ({}){using}", quote_identifier(column)),
-        None => String::from("reference"),
-    };
-    format!("alter table {table} shard by {rule}")
-}
-
-/// The statement that gives one value of the shard key a shard of its own. The engine casts the
-/// literal to the key's type.
-#[must_use]
-pub fn isolate_tenant_statement(table: &str, tenant: &str) -> String {
-    format!("alter table {} isolate tenant {}", quote_identifier(table), quote_literal(tenant))
-}
-
-/// Formats SQL as a `run` command with one string literal per line. Double quotes would end a
-/// literal, so they become backticks around identifiers and `\x22` in strings.
+/// Formats SQL as a `run` command.
 #[must_use]
 pub fn to_scenario_line(client: &str, text: &str) -> String {
+    format!("{client}: run {}", quoted_lines(text))
+}
+
+/// Formats SQL as one string literal per line. Double quotes would end a literal, so they become
+/// backticks around identifiers and `\x22` in strings.
+pub(super) fn quoted_lines(text: &str) -> String {
     let text = without_double_quotes(text);
     let lines = text.lines().map(str::trim_end).filter(|line| !line.is_empty());
-    let lines: Vec<String> = lines.map(|line| format!("\"{line}\"")).collect();
-    format!("{client}: run {}", lines.join(" "))
+    Vec::from_iter(lines.map(|line| format!("\"{line}\""))).join(" ")
 }
 
 /// Parses the SQL after `run`. The caller fills in `client`.

@@ -4,7 +4,8 @@
 pub(crate) mod admission;
 pub mod build;
 pub mod command;
+pub mod design;
 pub(crate) mod dispatch;
-pub mod fill;
 pub mod keywords;
+pub mod own_tables;
 pub mod spec;

@@ -126,7 +126,12 @@ impl StatementCost {
     /// only as written.
     pub(crate) fn add_to_totals(&mut self, slot: &RequestSlot) {
         self.totals.add_shard(slot.call.shard.0);
+        let usage = &mut self.totals.usage.0;
+        usage.rows_shipped += slot.call.size.rows;
+        usage.has_prepared |= matches!(slot.call.request, ShardRequest::Prepare);
         let Some(reply) = &slot.reply else { return };
+        usage.rows_shipped += reply.size.rows;
+        self.add_cpu_time(reply.cpu_nanos);
         let (processed, written) = match (&slot.call.request, &reply.response) {
             (ShardRequest::Modify(_), ShardResponse::Receipt(receipt)) => {
                 (reply.rows_scanned, receipt.modified_rows as u64)
@@ -139,6 +144,11 @@ impl StatementCost {
         };
         self.totals.rows_read += processed.saturating_sub(written);
         self.totals.rows_written += written;
+    }
+
+    pub(crate) fn add_cpu_time(&mut self, nanos: u64) {
+        let total = &mut self.totals.usage.0.cpu_nanos;
+        *total = total.saturating_add(nanos);
     }
 
     /// Adds a round that has ended to the breakdowns by shard and by stage.

@@ -72,6 +72,12 @@ impl CpuTime {
 }
 
 impl Work {
+    /// The whole time of the work, including that of its messages.
+    pub(crate) fn total_nanos(self, spec: &Spec, ctx: &ProcessContext<'_>) -> u64 {
+        let messages = (self.messages * NANOS_PER_MICRO).saturating_mul(ctx.message_cost.0);
+        self.cpu_time(spec, ctx).total_nanos().saturating_add(messages)
+    }
+
     /// The time that the node must still be charged. The simulator has already charged the real cost
     /// of each message.
     ///

@@ -203,6 +203,8 @@ pub struct ShardReply {
     pub response: ShardResponse,
     pub size: WireSize,
     pub rows_scanned: u64,
+    /// The CPU time that the call costs the shard's replicas together.
+    pub cpu_nanos: u64,
     pub is_from_follower: bool,
     /// With limited memory, whether the request was served without a disk read. `None` if the
     /// request was not looked up in such a memory.

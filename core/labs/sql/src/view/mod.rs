@@ -4,6 +4,7 @@ pub mod display;
 pub mod dry_run;
 pub mod heat;
 pub mod inspect;
+pub mod profile;
 pub mod setup;
 pub mod statement_view;
 pub mod view_model;

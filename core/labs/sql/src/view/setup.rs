@@ -30,14 +30,13 @@ pub fn end(session: &Session) -> Time {
     session.scenario().statements.iter().filter_map(start).min().unwrap_or_default()
 }
 
-/// Whether the scenario is about generated traffic alone: it has a workload, and runs no SQL of its
-/// own after the set-up.
+/// Whether the scenario is about single statements: it has no workload, and runs SQL after its set-up.
 #[must_use]
-pub fn has_only_workload(session: &Session) -> bool {
+pub fn has_only_scripts(session: &Session) -> bool {
     let sources =
         || session.scenario().statements.iter().filter_map(|statement| source(session, statement));
-    sources().any(|source| source.contains("workload"))
-        && sources().all(|source| sql_of_run(source).is_none() || is_setup(source))
+    !sources().any(|source| source.contains("workload"))
+        && sources().any(|source| sql_of_run(source).is_some() && !is_setup(source))
 }
 
 fn source<'s>(session: &'s Session, statement: &Statement) -> Option<&'s str> {

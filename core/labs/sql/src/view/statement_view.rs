@@ -1,7 +1,7 @@
 //! The view model of a completed statement: result, annotated plan and per-shard costs.
 //!
-//! `view_model` calls this module for the statement that the user has selected, and to find the
-//! executions of a query that are worth comparing. `lib.rs` defines stages and hedged reads.
+//! `view_model` calls this module for the statement that the user has selected.
+//! `lib.rs` defines stages and hedged reads.
 
 use crate::check::metrics::CompletedStatement;
 use crate::system::cost::{CostEntry, StatementCost};
@@ -73,15 +73,6 @@ pub struct ResultColumnView {
     pub name: String,
     /// Whether the first rows have only numbers and NULLs in this column.
     pub is_numeric: bool,
-}
-
-/// The costs by which the page compares two executions of a query.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub struct CostSummary {
-    pub shards_contacted: u64,
-    pub rows_scanned: u64,
-    pub transferred_bytes: u64,
-    pub latency: Duration,
 }
 
 /// One operator of a plan, with the planner's estimate and the measured cost of its stage.
@@ -244,64 +235,10 @@ impl CompletedStatement {
         let is_query = reply.command_tag.starts_with("SELECT") && !reply.columns.is_empty();
         is_query && self.outcome.plan.is_some() && !writes_rows(&self.outcome)
     }
-
-    #[must_use]
-    pub fn cost_summary(&self) -> CostSummary {
-        let cost = &self.outcome.cost;
-        CostSummary {
-            shards_contacted: cost.shards.len() as u64,
-            rows_scanned: cost.sum(|entry| entry.rows_scanned),
-            transferred_bytes: cost.sum(|entry| entry.bytes),
-            latency: self.outcome.latency,
-        }
-    }
 }
 
 /// The client name under which the UI reruns a query with a forced join strategy.
 pub const FORCED_PLAN_CLIENT: &str = "forced";
-
-/// The latest execution of each distinct query, ignoring forced plans.
-#[must_use]
-pub fn latest_queries(completed: &[CompletedStatement]) -> Vec<&CompletedStatement> {
-    let mut latest: Vec<&CompletedStatement> = Vec::new();
-    let queries = completed.iter().filter(|statement| statement.is_rerunnable());
-    for query in queries.filter(|query| &*query.outcome.client != FORCED_PLAN_CLIENT) {
-        latest.retain(|earlier| earlier.outcome.text != query.outcome.text);
-        latest.push(query);
-    }
-    latest
-}
-
-/// A schema change, and the queries that show its effect.
-pub struct QueriesAroundDdl<'a> {
-    pub ddl: &'a CompletedStatement,
-    /// For each query that ran on both sides of `ddl`, its latest executions before and after.
-    pub executions: Vec<ExecutionPair<'a>>,
-}
-
-/// Two executions whose costs are compared.
-pub struct ExecutionPair<'a> {
-    pub before: &'a CompletedStatement,
-    pub after: &'a CompletedStatement,
-}
-
-/// Finds the last ALTER or index statement. Returns `None` unless a query ran on both sides of it.
-#[must_use]
-pub fn queries_around_ddl(completed: &[CompletedStatement]) -> Option<QueriesAroundDdl<'_>> {
-    let is_ddl = |tag: &str| tag.starts_with("ALTER") || tag.ends_with("INDEX");
-    let index = completed.iter().rposition(|statement| {
-        statement.outcome.result.reply().is_some_and(|reply| is_ddl(&reply.command_tag))
-    })?;
-    let earlier = latest_queries(&completed[..index]);
-    let mut executions = Vec::new();
-    for after in latest_queries(&completed[index..]) {
-        if let Some(before) = earlier.iter().find(|query| query.outcome.text == after.outcome.text)
-        {
-            executions.push(ExecutionPair { before, after });
-        }
-    }
-    (!executions.is_empty()).then(|| QueriesAroundDdl { ddl: &completed[index], executions })
-}
 
 #[cfg(test)]
 mod tests {

@@ -8,20 +8,23 @@
 
 use crate::Process;
 use crate::check::metrics::CompletedStatement;
+use crate::language::command::InvalidSql;
 use crate::system::event::{SqlEvent, StatementOutcome};
 use crate::view::dry_run::run_on_copy;
 use crate::view::inspect::{self, SqlClusterView, WorkloadView};
-use crate::view::statement_view::{
-    self, CompletionStatus, CostSummary, ExecutionPair, StatementView,
-};
+use crate::view::statement_view::{CompletionStatus, StatementView};
 use crate::view::waterfall::traced;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use core::ops::Range;
 use serde::Serialize;
-use shardlab_base::{Duration, ExecutionBudget, Time};
+use shardlab_base::{Duration, ExecutionBudget};
 use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
+use shardlab_sql::Dialect;
+
+/// The SQLSTATE class of syntax errors and unknown names.
+const SYNTAX_OR_NAME_CLASS: &str = "42";
 
 /// An entry in the list of completed statements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -36,53 +39,6 @@ pub struct StatementSummary {
     pub status: CompletionStatus,
     /// Time from submission to completion.
     pub latency: Duration,
-}
-
-/// A query execution that the selected one can be compared with.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize)]
-pub struct Baseline {
-    /// Sequence number of the completion event.
-    pub seq: u32,
-    /// Completion time.
-    pub at: Time,
-    /// Cluster name.
-    pub cluster: String,
-    /// The client that ran the query.
-    pub client: String,
-    /// SQL text.
-    pub text: String,
-    /// Whether this is an earlier execution of the same query whose plan or estimates differ.
-    pub plan_changed: bool,
-}
-
-/// The costs of two executions of a query.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct CostComparison {
-    /// SQL text of the second execution.
-    pub text: String,
-    /// Costs of the first execution.
-    pub before: CostSummary,
-    /// Costs of the second execution.
-    pub after: CostSummary,
-}
-
-impl CostComparison {
-    fn new(ExecutionPair { before, after }: ExecutionPair<'_>) -> Self {
-        Self {
-            text: after.outcome.text.to_string(),
-            before: before.cost_summary(),
-            after: after.cost_summary(),
-        }
-    }
-}
-
-/// The effect of a DDL statement on query costs.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct SchemaChange {
-    /// The DDL statement.
-    pub text: String,
-    /// The queries that ran both before and after it.
-    pub queries: Vec<CostComparison>,
 }
 
 /// The current nodes, tables and open transactions of a cluster.
@@ -136,69 +92,26 @@ pub fn result_csv(session: &Session, seq: u32) -> Option<String> {
     find(session, seq).as_ref().map(CompletedStatement::csv)
 }
 
-/// The distinct read-only queries that a cluster ran recently.
+/// The lines of the plan that the planner would now choose for `sql`, or else of its error.
 #[must_use]
-pub fn recent_queries(session: &Session, cluster: usize) -> Vec<String> {
-    let queries = statement_view::latest_queries(history(session, cluster));
-    queries.iter().map(|query| query.outcome.text.to_string()).collect()
-}
-
-/// The other read-only queries of all clusters. Empty unless `seq` is a read-only query itself.
-#[must_use]
-pub fn baselines(session: &Session, seq: u32) -> Vec<Baseline> {
-    let Some(selected) = &find(session, seq).filter(CompletedStatement::is_rerunnable) else {
-        return Vec::new();
-    };
-    let baselines = session.lab_views::<Process>().flat_map(|view| {
-        let others =
-            completed(view).iter().filter(|other| other.seq != seq && other.is_rerunnable());
-        others.map(move |other| Baseline {
-            seq: other.seq,
-            at: other.at,
-            cluster: view.cluster.name().into(),
-            client: other.outcome.client.to_string(),
-            text: other.outcome.text.to_string(),
-            plan_changed: other.seq < seq
-                && other.outcome.text == selected.outcome.text
-                && other.outcome.plan != selected.outcome.plan,
-        })
+pub fn explain(session: &Session, cluster: usize, sql: &str) -> Vec<String> {
+    static UNLIMITED: ExecutionBudget = ExecutionBudget::new(|_| 0);
+    let explained = session.lab_view::<Process>(cluster).and_then(|view| {
+        run_on_copy(view, /* client */ "", &alloc::format!("explain {sql}"), &UNLIMITED)
     });
-    baselines.collect()
-}
-
-/// Compares the costs of two statements.
-#[must_use]
-pub fn compare_costs(session: &Session, before_seq: u32, after_seq: u32) -> Option<CostComparison> {
-    let before = &find(session, before_seq)?;
-    let after = &find(session, after_seq)?;
-    Some(CostComparison::new(ExecutionPair { before, after }))
-}
-
-/// The latest schema change, if some query ran both before and after it.
-#[must_use]
-pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> {
-    let history = history(session, cluster);
-    let ddl_seq = statement_view::queries_around_ddl(history)?.ddl.seq;
-    // Keep only each query's first execution after the change, so that the comparison is not skewed
-    // by faults injected later in the run.
-    let mut relevant: Vec<CompletedStatement> = Vec::new();
-    for statement in history {
-        let is_repetition = relevant
-            .iter()
-            .any(|kept| kept.seq > ddl_seq && kept.outcome.text == statement.outcome.text);
-        if !is_repetition {
-            relevant.push(statement.clone());
+    match explained {
+        Some(Ok(reply)) => {
+            let cells = reply.rows.iter().filter_map(|row| row.first());
+            cells.map(|line| line.to_text(Dialect::Postgres)).collect()
         }
+        Some(Err(error)) => [error.to_string()].into(),
+        None => ["No plan can be made while a part of the cluster is down.".into()].into(),
     }
-    let change = statement_view::queries_around_ddl(&relevant)?;
-    Some(SchemaChange {
-        text: change.ddl.outcome.text.to_string(),
-        queries: change.executions.into_iter().map(CostComparison::new).collect(),
-    })
 }
 
-/// Runs `sql` on a copy of every cluster, and returns the last cluster's result. `budget` cancels a
-/// statement that takes too much real time.
+/// Runs `sql` on a copy of every cluster. `budget` cancels a statement that takes too much real time.
+/// The error is a mistake in the text, such as an unknown column. Any other, such as a duplicate key,
+/// is a result that is worth seeing in the run.
 ///
 /// `None` if the cost is unknown: the SQL does not parse or would block, or a cluster is partly
 /// down.
@@ -208,26 +121,25 @@ pub fn dry_run(
     client: &str,
     sql: &str,
     budget: &'static ExecutionBudget,
-) -> Option<Result<(), String>> {
+) -> Option<Result<(), InvalidSql>> {
     let mut result = Ok(());
     for view in session.lab_views::<Process>() {
         result = run_on_copy(view, client, sql, budget)?.map(drop);
     }
-    Some(result.map_err(|error| error.render(sql)))
+    Some(match result {
+        Err(error)
+            if error.span.is_some() && error.state.code().starts_with(SYNTAX_OR_NAME_CLASS) =>
+        {
+            Err(InvalidSql::new(&error, sql))
+        }
+        _ => Ok(()),
+    })
 }
 
 /// Whether trace event `seq` completes a statement of `client`, successfully or not.
 #[must_use]
 pub fn completes_statement(session: &Session, seq: u32, client: &str) -> bool {
     traced_outcome(session, seq, client).is_some()
-}
-
-/// Whether trace event `seq` completes the last statement that `client` has queued.
-#[must_use]
-pub fn completes_script(session: &Session, seq: u32, client: &str) -> bool {
-    // A client starts its next statement in the event right after the completion.
-    let next = session.trace().get(seq + 1).and_then(traced);
-    completes_statement(session, seq, client) && !matches!(next, Some(SqlEvent::Started { .. }))
 }
 
 /// Whether trace event `seq` returns a result set to `client`.

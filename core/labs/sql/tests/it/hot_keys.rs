@@ -3,9 +3,8 @@
 use crate::LABS;
 use crate::cases::check;
 use shardlab_lab_sql::view::heat::{CellDetails, cell_details, first_hot_cell, heat_map};
-use shardlab_testkit::{
-    SeedReport, counters, open, run_headless, run_to_end, scale, sweep, violations,
-};
+use shardlab_lab_sql::view::profile::{Cure, Profile};
+use shardlab_testkit::{SeedReport, counters, run_headless, run_to_end, scale, sweep, violations};
 
 const SETUP: &str = "setup \"create table posts (id int primary key, author int, likes int); \
     insert into posts select i, i, 0 from generate_series(1, 20) i\"";
@@ -103,6 +102,11 @@ fn hot_cell(text: &str) -> CellDetails {
     cell_details(&session, 0, map.column_start(cell.column), cell.row).expect("a cell")
 }
 
+/// The cures for the workload's costliest statement.
+fn cures(text: &str) -> Vec<Cure> {
+    Profile::of_run(&run_to_end(LABS, text)).workload.remove(0).cures
+}
+
 #[test]
 fn cures_suit_the_mix_and_are_valid_commands() {
     for (likes, expected) in
@@ -110,24 +114,26 @@ fn cures_suit_the_mix_and_are_valid_commands() {
     {
         let text =
             format!("sql a: 4 shards, 1 cache, 1 worker\n{}\nend 600ms\n", workload(300, likes));
-        let cell = hot_cell(&text);
-        assert_eq!(cell.keys[0].label(), "posts.id = 1");
-        assert_eq!(Vec::from_iter(cell.cures.iter().map(|cure| cure.label)), expected);
-        for command in cell.cures.iter().flat_map(|cure| &cure.commands) {
-            assert_eq!(open(LABS, &format!("{text}at 500ms {command}")).diagnostics(), []);
+        assert_eq!(hot_cell(&text).keys[0].label(), "posts.id = 1");
+        let offered = cures(&text);
+        let verbs = offered.iter().filter_map(|cure| cure.title.split(' ').next());
+        assert_eq!(Vec::from_iter(verbs), expected);
+        for cure in offered {
+            let cured = run_to_end(LABS, &cure.apply(&text).unwrap());
+            assert!(cured.alerts().is_empty(), "{}: {:?}", cure.title, cured.alerts());
         }
-        assert_eq!(hot_cell(&text.replace("hot 70% of 20", "uniform of 900")).cures, []);
+        assert_eq!(cures(&text.replace("hot 70% of 20", "uniform of 900")), []);
     }
 }
 
 #[test]
 fn a_key_that_is_isolated_under_another_rule_can_still_be_isolated() {
-    let cell = hot_cell(&format!(
+    let offered = cures(&format!(
         "sql 4 shards\n{}\nat 300ms ann: run \"create table r (id int) shard by range (id) at (10); \
          alter table r isolate tenant 1\"\nend 600ms",
         workload(300, 1)
     ));
-    assert!(cell.cures.iter().any(|cure| cure.label == "Isolate"));
+    assert!(offered.iter().any(|cure| cure.title.starts_with("Isolate")));
 }
 
 #[test]

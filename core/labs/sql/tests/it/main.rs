@@ -45,6 +45,7 @@ mod part_failures;
 mod part_pruning;
 mod plan_faults;
 mod prepared;
+mod profile;
 mod pruning;
 mod random_faults;
 mod random_schemas;

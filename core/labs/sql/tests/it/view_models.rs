@@ -94,8 +94,7 @@ fn shows_a_departed_group_that_is_down_with_its_shard() {
 #[test]
 fn follows_the_isolation_of_a_tenant() {
     let mut session = loaded("2 shards");
-    let sql = command::isolate_tenant_statement("t", "7");
-    session.insert_statement(&command::to_scenario_line("ann", &sql));
+    session.insert_statement(&command::to_scenario_line("ann", "alter table t isolate tenant 7"));
     advance_until(&mut session, SqlClusterView::is_resharding);
     advance_until(&mut session, |view| !view.is_resharding());
     // The shards apply the commit after the gateway has replied.
@@ -225,14 +224,14 @@ fn a_job_gives_no_reason_for_round_trips_or_a_dead_follower() {
 }
 
 #[test]
-fn live_throughput_shows_an_outage() {
+fn the_status_of_a_workload_shows_an_outage() {
     let mut session = open(LABS, "sql 1 shard\nworkload bank, 100/s\nat 2s crash n1\nend 4s");
     session.seek(Time(2_000_000));
-    assert!((70..130).contains(&view_model::workload(&session, 0).unwrap().commits_per_second));
+    let before = view_model::workload(&session, 0).unwrap();
+    assert!(before.commits > 100 && before.failed == 0);
     session.seek(session.end());
     let workload = view_model::workload(&session, 0).unwrap();
-    assert_eq!(workload.commits_per_second, 0);
-    assert!(workload.p99 > Some(Duration::millis(900)) && workload.last_error.is_some());
+    assert!(workload.failed > 0 && workload.last_error.is_some());
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Generated rows and trace waterfalls.
 
-use shardlab_base::{Duration, Time};
-use shardlab_lab_sql::language::{command, fill};
-use shardlab_lab_sql::view::statement_view::CompletionStatus;
+use shardlab_base::Time;
+use shardlab_lab_sql::language::own_tables;
+use shardlab_lab_sql::view::profile::{self, Profile, StatementId};
 use shardlab_lab_sql::view::view_model;
 use shardlab_lab_sql::view::waterfall::{self, SpanKind, Waterfall};
 use shardlab_runtime::session::{Limits, Session};
-use shardlab_testkit::open;
+use shardlab_testkit::{open, run_to_end};
 
 use crate::LABS;
 
@@ -23,29 +23,27 @@ fn row_counts(session: &Session) -> Vec<u64> {
     tables.iter().filter(|table| !table.columns.is_empty()).map(|table| table.total_rows).collect()
 }
 
+/// Also checks that the generated workload runs.
 #[track_caller]
-fn assert_fills_twice(schema: &str) {
-    let mut session = session(schema, "");
-    for _ in 0..2 {
-        let (before, script) = (row_counts(&session), fill::script(&session, 0).unwrap());
-        assert!(script.warnings.is_empty() && !before.is_empty(), "{script:#?}");
-        let line = command::to_scenario_line(fill::CLIENT, &script.statements.join(";\n"));
-        session.insert_statement(&line);
-        session.advance(Duration::seconds(2));
-        for statement in view_model::statements(&session, 0) {
-            assert_eq!(statement.status, CompletionStatus::Succeeded, "{}", statement.text);
-        }
-        let after = row_counts(&session);
-        assert!(
-            before.iter().zip(&after).all(|(old, new)| old + 50 < *new),
-            "{after:?} {script:#?}"
-        );
+fn assert_fills(schema: &str) {
+    let own = own_tables::scenario(schema).unwrap();
+    assert!(!own.warnings.concat().contains("Skipped"), "{own:?}");
+    let session = run_to_end(LABS, &own.scenario.replace("100/s", "20/s"));
+    let status = view_model::workload(&session, 0);
+    assert!(row_counts(&session).iter().all(|rows| *rows > 50), "{}{status:?}", own.scenario);
+    let workload = Profile::of_run(&session).workload;
+    let has_no_failures = workload.iter().all(|statement| statement.cost.failure_percent == 0);
+    let is_lookup =
+        |id: &StatementId| matches!(id, StatementId::Workload(name) if name.ends_with("-by-key"));
+    for lookup in workload.iter().filter(|statement| is_lookup(&statement.id)) {
+        assert_eq!((lookup.cost.shards, &lookup.findings[..]), (1, &[][..]), "{lookup:#?}");
     }
+    assert!(!workload.is_empty() && has_no_failures, "{}{workload:#?}", own.scenario);
 }
 
 #[test]
 fn fills_every_type_and_simple_checks() {
-    assert_fills_twice(
+    assert_fills(
         "create table users (id uuid primary key, email text not null unique, name text, \
          `order` bool, born date, seen timestamptz, pause interval, photo bytea, rate numeric(3, 2), \
          salary smallint, weight real, status text check (status in ('on', 'off')), \
@@ -55,7 +53,7 @@ fn fills_every_type_and_simple_checks() {
 
 #[test]
 fn fills_one_to_one_and_junction_tables() {
-    assert_fills_twice(
+    assert_fills(
         "create table z (id serial primary key, n int); create table y (id int primary key); \
          insert into y values (7), (900); create table one (z int primary key references z); \
          create table pair (z int references z, y int references y, primary key (z, y))",
@@ -64,7 +62,7 @@ fn fills_one_to_one_and_junction_tables() {
 
 #[test]
 fn fills_overlapping_composite_keys() {
-    assert_fills_twice(
+    assert_fills(
         "create table t (id int primary key); \
          create table a (t int references t, id int, primary key (t, id)); \
          create table b (t int references t, code text, primary key (t, code)); \
@@ -75,7 +73,7 @@ fn fills_overlapping_composite_keys() {
 
 #[test]
 fn fills_self_references_and_cycles() {
-    assert_fills_twice(
+    assert_fills(
         "create table node (id serial primary key, parent int not null references node); \
          create table team (id int primary key, head int); \
          create table staff (id int primary key, team int not null references team, \
@@ -84,12 +82,12 @@ fn fills_self_references_and_cycles() {
 }
 
 #[test]
-fn skips_unsatisfiable_cycles_and_workload_tables() {
+fn refuses_tables_that_cannot_be_filled() {
     let schema = "create table a (id int primary key, b int not null); \
         create table b (id int primary key, a int not null references a); \
         alter table a add foreign key (b) references b";
-    let script = fill::script(&session(schema, "workload bank, 10 accounts, 5/s"), 0).unwrap();
-    assert!(script.statements.is_empty() && script.warnings.len() >= 3, "{script:#?}");
+    assert!(own_tables::scenario(schema).unwrap_err().contains("Skipped a"));
+    assert!(own_tables::scenario("select 1").unwrap_err().contains("No table"));
 }
 
 const TABLE: &str = "create table t (id int primary key, n int); \
@@ -145,7 +143,10 @@ fn old_statement_needs_a_replay_only_for_its_waterfall() {
     session.seek(Time(90_000_000));
     while !session.compute(1_000) {}
     let seq = view_model::statements(&session, 0).last().unwrap().seq;
-    assert!(view_model::statement(&session, seq).is_some() && fill::script(&session, 0).is_some());
+    assert!(
+        view_model::statement(&session, seq).is_some()
+            && profile::of_scripted(&session, seq).is_some()
+    );
     assert!(!session.is_loading_trace());
     assert_eq!(waterfall::of_statement(&session, seq), None);
     let replayed = (0..2).find_map(|_| {

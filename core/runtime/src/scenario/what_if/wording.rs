@@ -2,14 +2,16 @@
 //!
 //! A statement that has replaced one with the same keyword is compared option by option. For
 //! example, `raft 3 nodes, reads index` and `raft 5 nodes, reads index` differ in their first
-//! option, which gives "With 5 nodes instead of 3".
+//! option, which gives "With 5 nodes instead of 3". Quoted SQL is the exception. It is too long to
+//! repeat, so the two decisions of a design, a table's placement and an index, have phrases of their own.
 
+use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::number::Number;
 use shardlab_base::text::quantity::{Unit, parse_quantity};
-use shardlab_base::text::token::tokenize;
+use shardlab_base::text::token::{TokenKind, tokenize};
 
 use super::is_timed;
 use crate::scenario::print::join_tokens;
@@ -116,6 +118,54 @@ fn changed_options(old: &Options<'_>, new: &Options<'_>) -> Vec<String> {
     phrases
 }
 
+/// The SQL statements in the strings of `source`, in lowercase, and its other tokens.
+fn split_off_sql(source: &str) -> (Vec<String>, Vec<&str>) {
+    let (mut sql, mut others) = (String::new(), Vec::new());
+    for token in tokenize(source).into_iter().flat_map(|line| line.tokens) {
+        if token.kind == TokenKind::Quoted {
+            sql += &format!("{} ", token.unquoted());
+        } else {
+            sql.push(';');
+            others.push(token.raw);
+        }
+    }
+    (sql.split(';').map(|statement| words(statement).join(" ").to_lowercase()).collect(), others)
+}
+
+fn sql_phrase(sql: &str) -> String {
+    let table = |text: &str| {
+        let name = text.trim_prefix("if not exists ").split([' ', '(']).next();
+        String::from(name.unwrap_or_default())
+    };
+    if let Some((_, definition)) = sql.split_once(" table ")
+        && let Some((_, rule)) = definition.split_once(" shard by ")
+    {
+        return match rule.trim_prefix("hash ").trim_prefix('(').trim_suffix(')') {
+            "reference" => format!("with {} copied to every shard", table(definition)),
+            key if !key.contains(['(', ')']) => {
+                format!("with {} sharded by {key}", table(definition))
+            }
+            _ => format!("with {} sharded by {rule}", table(definition)),
+        };
+    }
+    match sql.strip_prefix("create index on ") {
+        Some(index) if index.ends_with(" global") => {
+            format!("with a global index on {}", index.trim_suffix(" global"))
+        }
+        Some(index) => format!("with an index on {index}"),
+        None => format!("with “{}”", abridged(&words(sql))),
+    }
+}
+
+/// Phrases for the SQL that `new` has beyond `old`. `None` unless they differ in nothing but such SQL.
+fn added_sql(old: &str, new: &str) -> Option<Vec<String>> {
+    let [(old_sql, old_rest), (new_sql, new_rest)] = [old, new].map(split_off_sql);
+    let known = BTreeSet::from_iter(&old_sql);
+    let added = new_sql.iter().filter(|sql| !sql.is_empty() && !known.contains(sql));
+    let phrases = Vec::from_iter(added.map(|sql| sql_phrase(sql)));
+    (old_rest == new_rest && !phrases.is_empty()).then_some(phrases)
+}
+
 /// The opening of the sentence about a what-if in which these statements differ.
 pub(super) fn change(mut removed: Vec<&str>, mut added: Vec<&str>) -> String {
     if removed.len() + added.len() > MAX_PAIRED {
@@ -125,6 +175,15 @@ pub(super) fn change(mut removed: Vec<&str>, mut added: Vec<&str>) -> String {
     removed.retain(|source| !moved.contains(source));
     let mut phrases = Vec::new();
     for source in added {
+        let has_sql = |old: &str| source.contains("run ") || old.contains("workload");
+        let mut candidates = removed.iter().enumerate().filter(|(_, old)| has_sql(old));
+        if let Some((old, sql)) =
+            candidates.find_map(|(index, old)| Some((index, added_sql(old, source)?)))
+        {
+            removed.remove(old);
+            phrases.extend(sql);
+            continue;
+        }
         let new = Options::of(source);
         let is_predecessor = |old: &&str| !is_timed(old) && Options::of(old).keyword == new.keyword;
         match removed.iter().position(is_predecessor) {

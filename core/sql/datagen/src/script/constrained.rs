@@ -23,7 +23,7 @@ const OPEN_RANGE_LENGTH: i64 = 9;
 /// An expression for the column at `position` that passes its checks in the rows with the given
 /// `numbers`. If none is found, the result is the plausible value, and the INSERT will fail.
 pub(super) fn value(
-    filler: &mut Filler,
+    filler: &mut Filler<'_>,
     table: &Table,
     position: usize,
     numbers: &RangeInclusive<i64>,
@@ -93,7 +93,7 @@ fn sql_constants(condition: &PhysicalExpr) -> Vec<String> {
 /// Whether all rows with the given `numbers` pass `checks` if the column at `position` holds
 /// `expression`. An error, such as an overflow, counts as a failure.
 fn passes_checks(
-    filler: &mut Filler,
+    filler: &mut Filler<'_>,
     table: &Table,
     checks: &[&Check],
     position: usize,
@@ -103,7 +103,7 @@ fn passes_checks(
     let sql_type = table.columns[position].declared_type().sql_name();
     let query = format!("select ({expression})::{sql_type} from {}", row_numbers(numbers));
     let Ok(reply) = filler.run(&query) else { return false };
-    let settings = filler.copy.session_settings(filler.connection);
+    let settings = filler.copy.session_settings(/* session */ 0);
     // A stored row ends with its row ID.
     let mut row = vec![Value::Null; table.columns.len() + 1];
     reply.rows.iter().all(|output| {

@@ -13,13 +13,14 @@ mod plausible;
 mod statement;
 
 use crate::with_conflict_fallback;
+use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::ops::RangeInclusive;
 use shardlab_sql::catalog::{ForeignKeyConstraint, Table};
-use shardlab_sql::parse::parse;
-use shardlab_sql::{Cluster, Dialect, Progress, Reply, Value, quote_identifier};
+use shardlab_sql::{Cluster, Reply, Value, quote_identifier};
 use statement::{Insert, Strictness};
 
 // The number of rows that one statement adds, by the role of its table; see `batch_size`.
@@ -31,49 +32,46 @@ const CHILD_ROWS: i64 = 300;
 /// The statements that fill a database, in the order in which they must run.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FillScript {
-    pub statements: Vec<String>,
+    pub batches: Vec<Batch>,
     /// One sentence for each table that gets no rows.
     pub warnings: Vec<String>,
 }
 
-/// Writes a script for the database of which `copy` is a copy, using its connection `connection`.
-/// A table is left out if `skip_reason` gives a reason for its name. Returns `None` if the copy
-/// cannot run statements.
-pub fn fill_script(
-    copy: Cluster,
-    connection: u32,
-    skip_reason: impl Fn(&str) -> Option<&'static str>,
-) -> Option<FillScript> {
-    let mut filler = Filler { copy, connection, script: FillScript::default() };
-    // Any transaction refreshes the gateway's cached catalog.
-    filler.run("select 1").ok()?;
-    let catalog = Rc::clone(filler.copy.gateway().catalog());
-    let mut tables: Vec<&Table> = Vec::new();
-    for table in catalog.tables.values() {
-        match skip_reason(&table.name) {
-            Some(reason) => filler.warn(table, reason),
-            None => tables.push(table),
-        }
-    }
-    filler.fill_all(tables);
-    Some(filler.script)
+/// One statement that adds rows to a table.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Batch {
+    pub table: String,
+    pub sql: String,
+    /// The values that the row number `i` takes.
+    pub numbers: RangeInclusive<i64>,
+    /// The expression of each column that does not get its default, by the column's position.
+    pub values: BTreeMap<usize, String>,
+}
+
+/// Fills the tables of `database`, and returns the script that has done so. Each table gets `scale`
+/// times its usual number of rows.
+pub fn fill_script(database: &mut Cluster, scale: i64) -> FillScript {
+    let catalog = Rc::clone(database.gateway().catalog());
+    let mut filler = Filler { copy: database, scale, script: FillScript::default() };
+    filler.fill_all(catalog.tables.values().map(|table| &**table).collect());
+    filler.script
 }
 
 /// Tries statements on a copy of the database, and collects those that succeed.
-struct Filler {
-    copy: Cluster,
-    connection: u32,
+struct Filler<'c> {
+    copy: &'c mut Cluster,
+    scale: i64,
     script: FillScript,
 }
 
-impl Filler {
+impl Filler<'_> {
     fn fill_all(&mut self, mut pending: Vec<&Table>) {
         while !pending.is_empty() {
             let is_pending = |name: &str| pending.iter().any(|table| table.name == name);
             let ready = pending.iter().position(|table| !parents(table).any(is_pending));
             let next = ready.unwrap_or_else(|| self.break_cycle(&pending));
             let table = pending.remove(next);
-            if let Err(reason) = self.insert(table, batch_size(table)) {
+            if let Err(reason) = self.insert(table, self.scale * batch_size(table)) {
                 self.warn(table, &reason);
             }
         }
@@ -110,15 +108,15 @@ impl Filler {
     fn insert(&mut self, table: &Table, rows: i64) -> Result<(), String> {
         let mut reason = String::new();
         for strictness in [Strictness::Plain, Strictness::FollowChecks, Strictness::ExplicitIds] {
-            let insert = Insert::build(self, table, rows, strictness)?;
-            for sql in with_conflict_fallback(insert) {
+            let batch = Insert::build(self, table, rows, strictness)?;
+            for sql in with_conflict_fallback(batch.sql.clone()) {
                 match self.run(&sql) {
                     // The tag ends in the number of inserted rows.
                     Ok(reply) if reply.command_tag.ends_with(" 0") => {
                         reason = "no unused key was found".into();
                     }
                     Ok(_) => {
-                        self.script.statements.push(sql);
+                        self.script.batches.push(Batch { sql, ..batch });
                         return Ok(());
                     }
                     Err(error) => reason = error,
@@ -132,15 +130,9 @@ impl Filler {
         self.script.warnings.push(format!("Skipped {}: {reason}.", table.name));
     }
 
-    /// Runs one statement on the copy. A wait for a lock is an error, since nothing would end it.
     fn run(&mut self, sql: &str) -> Result<Reply, String> {
-        let statements = parse(sql, Dialect::Postgres).map_err(|error| error.to_string())?;
-        let statement = &statements[0].statement;
-        let Progress::Done(result) = self.copy.start(self.connection, statement) else {
-            self.copy.cancel(self.connection);
-            return Err("an open transaction holds a lock".into());
-        };
-        result.map_err(|error| error.to_string())
+        let mut replies = self.copy.run(sql).map_err(|error| error.to_string())?;
+        Ok(replies.pop().unwrap_or_default())
     }
 
     /// The value of an aggregate over a table, if it is an integer.

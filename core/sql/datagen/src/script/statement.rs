@@ -11,7 +11,7 @@
 //!   on p1.n = uniform(i + 2000, 1, 100)
 //! ```
 
-use super::{Filler, constrained, is_one_to_one, plausible};
+use super::{Batch, Filler, constrained, is_one_to_one, plausible};
 use crate::InsertHead;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -46,13 +46,13 @@ pub(super) struct Insert<'t> {
 }
 
 impl<'t> Insert<'t> {
-    /// SQL that adds `rows` rows to `table`, or the reason why a foreign key cannot be satisfied.
+    /// A batch that adds `rows` rows to `table`, or the reason why a foreign key cannot be satisfied.
     pub(super) fn build(
-        filler: &mut Filler,
+        filler: &mut Filler<'_>,
         table: &'t Table,
         rows: i64,
         strictness: Strictness,
-    ) -> Result<String, String> {
+    ) -> Result<Batch, String> {
         let mut insert = Self { table, values: BTreeMap::new(), joins: Vec::new() };
         let (mut keys, keys_without_parents): (Vec<_>, Vec<_>) =
             table.foreign_keys.iter().partition(|key| filler.count(&key.referenced_table) > 0);
@@ -67,13 +67,14 @@ impl<'t> Insert<'t> {
         for key in keys_without_parents {
             insert.reference_nothing(key)?;
         }
-        Ok(insert.render(&numbers))
+        let sql = insert.render(&numbers);
+        Ok(Batch { table: table.name.clone(), sql, numbers, values: insert.values })
     }
 
     /// Chooses expressions for the columns that neither a foreign key nor the engine fills.
     fn generate_values(
         &mut self,
-        filler: &mut Filler,
+        filler: &mut Filler<'_>,
         strictness: Strictness,
         numbers: &RangeInclusive<i64>,
     ) {
@@ -96,7 +97,7 @@ impl<'t> Insert<'t> {
     }
 
     /// Satisfies a key whose parent table has rows.
-    fn reference_parent(&mut self, filler: &mut Filler, key: &ForeignKeyConstraint) {
+    fn reference_parent(&mut self, filler: &mut Filler<'_>, key: &ForeignKeyConstraint) {
         let parent = Rc::clone(&filler.copy.gateway().catalog().tables[&key.referenced_table]);
         let targets: Vec<_> =
             key.referenced_columns.iter().map(|target| &parent.columns[*target]).collect();
@@ -212,7 +213,7 @@ fn is_distinct(table: &Table, position: usize) -> bool {
 }
 
 /// New rows are numbered above the row count and above every numeric key.
-fn last_row_number(filler: &mut Filler, table: &Table) -> i64 {
+fn last_row_number(filler: &mut Filler<'_>, table: &Table) -> i64 {
     let mut last = filler.count(&table.name);
     for (position, column) in table.columns.iter().enumerate() {
         if column.data_type.is_number() && is_distinct(table, position) {
@@ -225,7 +226,7 @@ fn last_row_number(filler: &mut Filler, table: &Table) -> i64 {
 
 /// The smallest value of a unique column, if its values are consecutive integers. Identity values
 /// depend on the gateway, so those of the copy prove nothing.
-fn dense_range_start(filler: &mut Filler, table: &Table, column: &Column) -> Option<i64> {
+fn dense_range_start(filler: &mut Filler<'_>, table: &Table, column: &Column) -> Option<i64> {
     let name = quote_identifier(&column.name);
     let [min, max, count] = ["min", "max", "count"]
         .map(|function| filler.aggregate(&table.name, &format!("{function}({name})")));

@@ -6,7 +6,7 @@
 use leptos::prelude::*;
 
 use super::state::PageState;
-use crate::lab::closeups::{Closeups, LoadPictures, has_closeup, has_load_picture};
+use crate::lab::closeups::{Closeups, LoadPictures, Statements, has_closeup, has_load_picture};
 use crate::lab::results::Results;
 use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
 use crate::panels::caption::{Caption, CaptionSteps};
@@ -41,9 +41,12 @@ pub(super) fn StageArea(page: PageState, has_machines: Memo<bool>, embed: bool) 
             class:has-console=console_open>
             <h2 class="visually-hidden">"Stage"</h2>
             <Show when=move || !embed><StageToolbar page has_machines console_open /></Show>
-            <Show when=move || embed><ConsoleButton player console_open /></Show>
+            <Show when=move || embed><MainViews player /><ConsoleButton player console_open /></Show>
             <div class="stage-view">
                 <Show when=move || mode.get() != StageMode::Nodes fallback=nodes>
+                    <Show when=move || mode.get() == StageMode::Statements>
+                        <Statements player />
+                    </Show>
                     <Show when=move || mode.get() == StageMode::Closeup>
                         <Closeups player />
                     </Show>
@@ -89,6 +92,7 @@ fn StageToolbar(
     let PageState { player, builder_open, .. } = page;
     view! {
         <div class="stage-toolbar">
+            <MainViews player />
             <FaultBar player />
             <WhatIfButton page class="small only-wide" />
             <div class="stage-views">
@@ -101,6 +105,26 @@ fn StageToolbar(
                 </Menu>
             </div>
         </div>
+    }
+}
+
+/// The two main views of a database are always one press apart, even if the others are folded away.
+#[component]
+fn MainViews(player: Player) -> impl IntoView {
+    let exists = player.watch_text(move |session| player.labs.statements_view(session).is_some());
+    let button = move |role: &'static str, label: &'static str, mode: StageMode| {
+        view! {
+            <button type="button" data-role=role aria-pressed=move || (player.stage_mode.get() == mode).to_string()
+                on:click=move |_| player.stage_mode.set(mode)>{label}</button>
+        }
+    };
+    view! {
+        <Show when=move || exists.get()>
+            <div class="switch main-views" role="group" aria-label="Main view">
+                {button("show-cluster", "Cluster", StageMode::Nodes)}
+                {button("show-statements", "Statements", StageMode::Statements)}
+            </div>
+        </Show>
     }
 }
 
@@ -147,10 +171,13 @@ pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
             && !session.is_endless()
             && !session.scenario().declares_traffic()
     });
+    let has_statements =
+        player.watch_text(move |session| player.labs.statements_view(session).is_some());
     let has_load = player.watch_text(move |session| has_load_picture(player.labs, session));
     let button = move |role: &'static str, mode: StageMode| {
         let label = move || match mode {
             StageMode::Nodes => nodes_label.get(),
+            StageMode::Statements => "Statements",
             StageMode::Closeup => "Close-up",
             StageMode::Load => "Load",
             StageMode::Messages => "Messages",
@@ -160,6 +187,7 @@ pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
         let hidden = move || match mode {
             // An old link may still ask for the close-up.
             StageMode::Closeup => !has_closeup.get() && player.stage_mode.get() != mode,
+            StageMode::Statements => !has_statements.get(),
             StageMode::Load => !has_load.get(),
             StageMode::Messages => !has_machines.get() && !has_messages.get(),
             StageMode::History => !has_machines.get(),
@@ -174,6 +202,7 @@ pub fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
     view! {
         <div class="switch" role="group" aria-label="Stage view">
             {button("show-ring", StageMode::Nodes)}
+            {button("stage-statements", StageMode::Statements)}
             {button("show-closeup", StageMode::Closeup)}
             {button("show-load", StageMode::Load)}
             {button("show-messages", StageMode::Messages)}

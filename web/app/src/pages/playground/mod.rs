@@ -30,7 +30,7 @@ pub fn Playground() -> impl IntoView {
                 <Patterns />
                 <h2>"Start from a question"</h2>
                 <ul class="presets">{SYSTEMS.iter().map(preset_card).collect_view()}</ul>
-                {program_links()}
+                {own_code_links()}
                 <h2>"Start from a product"</h2>
                 <p>
                     "Each is one of the systems above, configured to resemble the product. None \
@@ -43,10 +43,17 @@ pub fn Playground() -> impl IntoView {
     }
 }
 
-/// The program lab has no preset, because its scenarios are edited as code and not through the
-/// playground's form.
-fn program_links() -> impl IntoView {
+/// Tables and programs have no presets, because they are edited as code and not through the playground's
+/// form.
+fn own_code_links() -> impl IntoView {
     view! {
+        <h2>"Start from your own tables"</h2>
+        <p>
+            <a class="link" data-role="design-example" href=url::gallery_href("sql-own")>
+                "Which shard key should I choose?"
+            </a>
+            " See where each statement of a small shop goes, try the cures, and then paste your own tables."
+        </p>
         <h2>"Start from your own code"</h2>
         <p>
             "You can also write the nodes yourself, in JavaScript. Edit "

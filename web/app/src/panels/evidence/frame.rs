@@ -28,7 +28,7 @@ pub(super) struct Frame {
 ///
 /// A scenario that leads with a violation stops at the last event of its proof, on that event's
 /// node. The proof against linearizability is a whole history, which has a view of its own.
-pub(super) fn frame(session: &Session) -> Option<Frame> {
+pub(super) fn frame(session: &Session, default_view: StageMode) -> Option<Frame> {
     let spec = &session.scenario().evidence;
     if *spec == EvidenceSpec::default() || !session.is_history_check_complete() {
         return None;
@@ -46,8 +46,13 @@ pub(super) fn frame(session: &Session) -> Option<Frame> {
     let view = match spec.view.as_deref().and_then(StageMode::decode) {
         Some(view) => view,
         None if is_history => StageMode::History,
-        None if !targets.is_empty() || at < session.end() => StageMode::Nodes,
-        None => StageMode::default_for(session),
+        None if targets.iter().any(|target| matches!(target, Target::Statement(_))) => {
+            StageMode::Statements
+        }
+        None if !targets.is_empty() => StageMode::Nodes,
+        // The results are those of the whole run.
+        None if default_view == StageMode::Results && at < session.end() => StageMode::Nodes,
+        None => default_view,
     };
     Some(Frame { at, view, targets })
 }
@@ -69,7 +74,7 @@ fn leading_violation(session: &Session) -> Option<Verdict> {
 pub fn hold_evidence(player: Player) {
     let frame = Memo::new(move |_| {
         player.run_revision.track();
-        player.read(frame)
+        player.read(|session| frame(session, StageMode::default_for(player.labs, session)))
     });
     // A request waits until the run has been simulated and checked.
     Effect::new(move || {

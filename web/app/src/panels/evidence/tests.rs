@@ -25,7 +25,7 @@ fn run(text: &str) -> Session {
 #[wasm_bindgen_test]
 fn a_violation_is_held_when_and_where_it_happens() {
     let session = run(STALE_APPEND);
-    let frame = frame(&session).unwrap();
+    let frame = frame(&session, StageMode::Nodes).unwrap();
     // The deposed leader resumes at 1,388 ms, and its append reaches n3 about 1 ms later.
     assert!((Time(1_388_000)..Time(1_395_000)).contains(&frame.at), "{frame:?}");
     assert!(frame.targets.contains(&Target::Node("n3".to_owned())), "{frame:?}");
@@ -35,7 +35,7 @@ fn a_violation_is_held_when_and_where_it_happens() {
 #[wasm_bindgen_test]
 fn a_written_moment_and_view_win_but_stay_within_the_run() {
     let session = run(&format!("{STALE_APPEND}evidence at 9s, view messages\n"));
-    let frame = frame(&session).unwrap();
+    let frame = frame(&session, StageMode::Nodes).unwrap();
     assert_eq!((frame.at, frame.view), (session.end(), StageMode::Messages));
 }
 

@@ -10,6 +10,7 @@ use shardlab_ui::export::{download_text, file_stem};
 use shardlab_ui::lab::{CodeLocation, RequestedCodeLocation};
 use shardlab_ui::player::Player;
 use shardlab_ui::widgets::button::Button;
+use shardlab_ui::widgets::code_editor;
 
 use crate::{CodeEditor, Console};
 use state::{OpenBlock, PanelState};
@@ -77,13 +78,13 @@ fn block_editor(state: PanelState, block: usize) -> AnyView {
     Effect::new(move || {
         if let Some(position) = state.cursor.get().filter(|_| is_shown.get()) {
             state.cursor.set(None);
-            go_to.set(Some(position));
+            go_to.set(Some(code_editor::Position { line: position.line, column: position.column }));
         }
     });
     let title = untrack(|| read_block(state, block, |open| open.block.title.clone()));
     view! {
         <div class="program-editor" hidden=move || !is_shown.get()>
-            <CodeEditor text label=format!("Program: {title}") errors go_to
+            <CodeEditor text language=crate::JAVASCRIPT label=format!("Program: {title}") errors go_to
                 on_change=move |text| state.edit(block, text) on_run=move |()| state.run() />
         </div>
     }

@@ -8,6 +8,7 @@
 use leptos::prelude::*;
 use shardlab_lab_sql::view::inspect::closeup::{ColumnLabel, Grid, GridRow, RowState};
 use shardlab_layout::palette::hue_color;
+use shardlab_layout::unit;
 use shardlab_ui::player::Target;
 
 use super::{Closeup, indexes, keys, sketch};
@@ -35,7 +36,7 @@ pub(super) fn grid(closeup: Closeup, grid: &Grid) -> AnyView {
     });
     let footer = match grid.omitted_rows {
         0 => grid.rows.is_empty().then(|| "no rows".to_owned()),
-        count => Some(format!("+ {count} more")),
+        count => Some(format!("+ {} more", unit::with_commas(count as u64))),
     };
     let headers: Vec<_> = grid.columns.iter().map(|column| header(closeup, grid, column)).collect();
     let rows: Vec<_> = grid.rows.iter().map(|values| row(closeup, &grid.columns, values)).collect();

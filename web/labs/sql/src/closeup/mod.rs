@@ -10,6 +10,7 @@
 //! `closeup-rows.css`. `docs/course/rows.md` lists the highlights and inputs.
 
 mod crowd;
+mod execution;
 mod fan_out;
 mod gateway;
 pub(crate) mod grid;
@@ -24,6 +25,8 @@ mod size;
 mod sketch;
 mod splits;
 mod waits;
+
+pub(crate) use execution::{execution, grid_drawer};
 
 use leptos::prelude::*;
 use shardlab_lab_sql::view::inspect::closeup::{CloseupView, Grid, closeup_view, person_color};
@@ -47,6 +50,12 @@ struct Closeup {
 }
 
 impl Closeup {
+    /// A handle for grids that are drawn outside a close-up.
+    fn empty(player: Player) -> Self {
+        let (model, visitors) = (Memo::new(|_| CloseupView::default()), Memo::new(|_| Vec::new()));
+        Self { player, model, visitors, inputs: StoredValue::new(PictureInputs::default()) }
+    }
+
     /// Memoizes a part of the model, so that its view is redrawn only when that part changes.
     fn select<T: PartialEq + Send + Sync + 'static>(
         self,

@@ -245,6 +245,7 @@ impl Gateway {
         if let Ok(JobStep::Done(reply)) = &step {
             work.sent_rows += reply.rows.len() as u64;
         }
+        task.cost.add_cpu_time(work.total_nanos(&self.config.spec, ctx));
         let time = work.cpu_time(&self.config.spec, ctx);
         let priority = Priority::low_if(task.job.progress().is_some());
         let is_negligible = self.work.charge(time, priority, task.id.task, ctx).is_some();

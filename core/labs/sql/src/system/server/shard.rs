@@ -252,7 +252,18 @@ impl Requests {
         let size = response.size();
         let work = Work { sent_rows: size.rows, ..pending.fixed_work(self.spec.replicas) };
         let work = with_rows(work, &pending.call.request, &response, rows_scanned);
+        let is_read = pending.call.request.is_read();
+        let mut cpu_nanos = work.total_nanos(&self.spec, ctx);
+        if !is_read {
+            // Each follower applies the command too (see `charge_follower`).
+            let applying =
+                Work { messages: 1, reads: 0, writes: 0, received_rows: 0, sent_rows: 0, ..work };
+            let followers = u64::from(self.spec.replicas.saturating_sub(1));
+            cpu_nanos = cpu_nanos
+                .saturating_add(followers.saturating_mul(applying.total_nanos(&self.spec, ctx)));
+        }
         let reply = Rc::new(ShardReply {
+            cpu_nanos,
             id: pending.call.id,
             group: pending.group,
             size,
@@ -261,7 +272,6 @@ impl Requests {
             is_from_follower: pending.is_follower,
             memory_hit: pending.memory_hit,
         });
-        let is_read = pending.call.request.is_read();
         let takes_time = ctx.entry_cost > Duration::ZERO;
         if !is_read && takes_time {
             if self.recent_commands.contains(&pending.key()) {

@@ -57,7 +57,6 @@ pub struct KeyLoad {
     pub statements: Vec<StatementCount>,
     /// `None` for the statements that name no single key.
     pub(super) key: Option<Key>,
-    pub(super) writes: u64,
     /// SELECTs whose only condition is the key.
     pub(super) point_reads: u64,
     /// UPDATEs whose only condition is the key, and which only add to one column.
@@ -79,7 +78,6 @@ impl KeyLoad {
     fn add(&mut self, sample: &Sample, shape: Option<Shape>) {
         self.count += 1;
         self.in_blocks += u64::from(sample.in_block);
-        self.writes += u64::from(shape.as_ref().is_some_and(Shape::is_write));
         match self.statements.iter_mut().find(|statement| *statement.sql == *sample.sql) {
             Some(statement) => statement.count += 1,
             None => {

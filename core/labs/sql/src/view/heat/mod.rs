@@ -1,21 +1,21 @@
-//! The heat map of shards over time, which leads from a cell to its keys, statements and cures.
+//! The heat map of shards over time, which leads from a cell to its keys and their statements.
 //!
-//! `series` counts each shard's statements and keeps a sample of them. When the user selects a
-//! cell, `keys` groups its sample by shard key, and `cures` proposes *cures* for a key that stands
-//! out: commands that add a cache, for example. `shardlab_sharding::heat` defines cells, buckets,
+//! `series` counts each shard's statements and keeps a sample of them. `keys` groups a sample by shard
+//! key, either for the cell that the user has selected or to find a [`HotKey`], for which `cures` proposes
+//! changes such as a cache. `shardlab_sharding::heat` defines cells, buckets,
 //! rows and columns. Here, every bucket is a column.
 
 mod cures;
 mod keys;
 mod series;
 
-pub use cures::Cure;
 pub use keys::{KeyLoad, StatementCount};
 pub(crate) use series::StatementSeries;
 pub use shardlab_sharding::heat::{CellPosition, CellRange};
 
 use crate::Process;
 use crate::view::inspect::ClusterState;
+use crate::view::profile::Cure;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -32,6 +32,12 @@ const MAX_ROWS: usize = 16;
 const MAX_COLUMNS: usize = 128;
 /// A cell is hot if its count is at least this percentage of the highest.
 const HOT_CELL_PERCENT: u64 = 75;
+/// A key is hot from this many sampled statements and this share of its shard's.
+const MIN_HOT_KEY_STATEMENTS: u64 = 8;
+const HOT_KEY_PERCENT: u64 = 40;
+/// Its shard must also have this percentage of the mean load.
+const HOT_SHARD_PERCENT: u64 = 150;
+const HOT_KEY_PERIOD: Duration = Duration::seconds(3);
 
 /// The number of statements by shard and time.
 pub type HeatMap = HeatGrid<u64>;
@@ -49,9 +55,17 @@ pub struct CellDetails {
     pub sampled: u64,
     /// Busiest first.
     pub keys: Vec<KeyLoad>,
-    /// A sentence that names the hot key, or says that there is none.
-    pub diagnosis: String,
-    pub cures: Vec<Cure>,
+}
+
+/// A key that has lately made its shard much busier than the others.
+pub(crate) struct HotKey {
+    /// The most frequent statements that name the key.
+    pub(crate) statements: Vec<String>,
+    /// For example, `posts.id = 1`.
+    pub(crate) label: String,
+    /// The key's share of the statements that all shards have served.
+    pub(crate) percent: u64,
+    pub(crate) cures: Vec<Cure>,
 }
 
 /// `None` until a workload has started.
@@ -89,18 +103,45 @@ pub(crate) fn recent_key_counts(
     shard: usize,
     period: Duration,
 ) -> Option<BTreeMap<String, u64>> {
+    let recent = recent_cells(view, period)?.remove(&ShardId(shard as u16)).unwrap_or_default();
+    Some(keys::count_by_key(&recent.samples, ClusterState::new(view)?.catalog()?))
+}
+
+/// The statements that each shard got in about the last `period`.
+fn recent_cells(view: LabView<'_, Process>, period: Duration) -> Option<BTreeMap<ShardId, Cell>> {
     let series = &view.lab_metrics()?.heat.series;
     let first = series.bucket_at(Time(view.cluster.now().0.saturating_sub(period.0)));
     let bucket_count = period.0.div_ceil(series.bucket_width().0.max(1)) as usize;
-    let mut recent = Cell::default();
-    for bucket in series.buckets(first.min(series.len())..(first + bucket_count).min(series.len()))
-    {
-        if let Some((_, cell)) = bucket.iter().find(|(id, _)| id.index() == shard) {
-            recent.merge(cell);
-        }
+    let mut recent = BTreeMap::<ShardId, Cell>::new();
+    let buckets = first.min(series.len())..(first + bucket_count).min(series.len());
+    for (shard, cell) in series.buckets(buckets).flatten() {
+        recent.entry(*shard).or_default().merge(cell);
     }
-    let catalog = ClusterState::new(view)?.catalog()?;
-    Some(keys::count_by_key(&recent.samples, catalog))
+    Some(recent)
+}
+
+/// The busiest key of the busiest shard, if both stand out.
+pub(crate) fn hot_key(view: LabView<'_, Process>) -> Option<HotKey> {
+    let (state, cells) = (ClusterState::new(view)?, recent_cells(view, HOT_KEY_PERIOD)?);
+    let (shard_count, catalog) = (state.shard_ids().count() as u64, state.catalog()?);
+    let total: u64 = cells.values().map(|cell| cell.count).sum();
+    let busiest = cells.values().max_by_key(|cell| cell.count)?;
+    if busiest.count * shard_count * 100 < total * HOT_SHARD_PERCENT {
+        return None;
+    }
+    let (loads, sampled) =
+        (keys::busiest_keys(&busiest.samples, catalog), busiest.samples.len() as u64);
+    let (load, key) = loads.iter().find_map(|load| Some((load, load.key.as_ref()?)))?;
+    let table = catalog.tables.get(&key.table).filter(|table| !cures::spreads_keys(table))?;
+    let is_hot =
+        load.count >= MIN_HOT_KEY_STATEMENTS && load.count * 100 >= sampled * HOT_KEY_PERCENT;
+    let advisor = cures::Advisor { table, parts: &view.lab_metrics()?.parts };
+    is_hot.then(|| HotKey {
+        statements: load.statements.iter().map(|statement| statement.sql.clone()).collect(),
+        label: load.label(),
+        percent: 100 * load.count * busiest.count / (sampled * total),
+        cures: advisor.cures(load, key),
+    })
 }
 
 /// Describes the cell of `row` that contains the time `at`.
@@ -126,13 +167,6 @@ pub fn cell_details(
 
     let catalog = ClusterState::new(view)?.catalog()?;
     let (keys, sampled) = (keys::busiest_keys(&cell.samples, catalog), cell.samples.len() as u64);
-    let advisor = cures::Advisor {
-        catalog,
-        parts: &metrics.parts,
-        cluster: &crate::view::inspect::cluster_view(view)?,
-        new_machine: session.next_node_name(Some(cluster)),
-    };
-    let cures::Advice { diagnosis, cures } = advisor.advise(&keys, sampled);
     Some(CellDetails {
         row_name: map.row_names.get(row)?.clone(),
         from: map.column_start(column),
@@ -141,7 +175,5 @@ pub fn cell_details(
         column_total: bucket.values().map(|cell| cell.count).sum(),
         sampled,
         keys,
-        diagnosis,
-        cures,
     })
 }

@@ -9,9 +9,11 @@
 
 use crate::Message;
 use crate::system::message::{ShardCall, ShardReply};
+use crate::view::profile::RecordedCall;
 use crate::view::waterfall::{Event, sent};
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
+use shardlab_runtime::lab::EventMeta;
 use shardlab_sim::SimEventKind;
 
 /// The progress of a request or a reply, which may have been sent several times.
@@ -27,7 +29,7 @@ pub(super) struct Transit {
 pub(super) struct Call<'s> {
     pub(super) request: &'s ShardCall,
     /// The event in which the request was first sent.
-    pub(super) first_send: &'s Event,
+    pub(super) first_send: EventMeta,
     /// The shard's latest reply, which may still be on the network.
     pub(super) reply: Option<&'s ShardReply>,
     /// When the shard first replied, in microseconds.
@@ -47,7 +49,7 @@ pub(super) fn pair_calls<'s>(events: &[&'s Event]) -> Vec<Call<'s>> {
             (_, Some(Message::Shard(_, request))) => {
                 let position = *by_id.entry((event.node, request.id)).or_insert(calls.len());
                 if position == calls.len() {
-                    calls.push(Call::new(request, event));
+                    calls.push(Call::new(request, EventMeta::of(event)));
                 }
                 calls[position].outbound.in_flight.push(event.seq);
                 by_send_seq.insert(event.seq, position);
@@ -72,7 +74,12 @@ pub(super) fn pair_calls<'s>(events: &[&'s Event]) -> Vec<Call<'s>> {
 }
 
 impl<'s> Call<'s> {
-    fn new(request: &'s ShardCall, first_send: &'s Event) -> Self {
+    /// A call that is over, without the details of its transit.
+    pub(super) fn recorded(call: &'s RecordedCall) -> Self {
+        Self { reply: call.reply.as_deref(), ..Self::new(&call.request, call.sent) }
+    }
+
+    fn new(request: &'s ShardCall, first_send: EventMeta) -> Self {
         Self {
             request,
             first_send,

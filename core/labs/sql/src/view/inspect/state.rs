@@ -76,7 +76,7 @@ impl<'w> ClusterState<'w> {
     }
 
     /// The shards that hold rows. The shard map may also list one that resharding is still filling.
-    pub(super) fn shard_ids(&self) -> impl Iterator<Item = ShardId> + use<> {
+    pub(crate) fn shard_ids(&self) -> impl Iterator<Item = ShardId> + use<> {
         let assigned = self.configuration().owners.len();
         (0..self.catalog().map_or(assigned, |catalog| catalog.layout.shard_count()) as u16)
             .map(ShardId)

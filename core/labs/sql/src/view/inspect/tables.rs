@@ -24,8 +24,8 @@ pub struct TableView {
     pub indexes: Vec<String>,
     /// The columns by which the table could be sharded: all of them, or none for a global index.
     pub shard_key_candidates: Vec<String>,
-    /// The first column of the shard key; `None` for reference tables and global indexes.
-    pub tenant_column: Option<String>,
+    /// Every shard has all rows.
+    pub is_copied: bool,
     /// The declared sharding rule, such as `by hash of customer`.
     pub sharding: String,
     /// The sharding rule assigns ranges or lists of keys to the shards, and not their hashes.
@@ -57,7 +57,6 @@ impl ClusterState<'_> {
                 columns: Vec::new(),
                 indexes: [format!("Global index of {}", table.name)].into(),
                 shard_key_candidates: Vec::new(),
-                tenant_column: None,
                 ..table_view(index, &shards)
             }));
         }
@@ -91,13 +90,11 @@ fn table_view(table: &Table, shards: &[Option<&ShardStore>]) -> TableView {
     let partitions: Vec<_> = shards.iter().map(|shard| shard.map(size)).collect();
     let rows = partitions.iter().flatten().map(|size| size.rows);
     let columns: Vec<String> = table.columns.iter().map(|column| column.name.clone()).collect();
-    let tenant_column =
-        if table.sharding.rule.has_key() { table.sharding.columns.first() } else { None };
     TableView {
         name: table.name.clone(),
         columns: column_views(table),
         indexes: describe_indexes(table),
-        tenant_column: tenant_column.and_then(|column| columns.get(*column)).cloned(),
+        is_copied: table.is_reference(),
         shard_key_candidates: columns,
         sharding: describe_sharding(table),
         has_key_ranges: table.sharding.rule.is_ordered(),

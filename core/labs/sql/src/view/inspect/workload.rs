@@ -1,30 +1,19 @@
-//! The status and live metrics of a workload, for the page's workload panel.
+//! The status of a workload, which the page shows below the list of its statements.
 
 use crate::Process;
 use alloc::string::String;
 use serde::Serialize;
-use shardlab_base::{Duration, Time};
+use shardlab_base::Time;
 use shardlab_runtime::lab::LabView;
 use shardlab_workload::Phase;
 
 /// The latest workload. The counts cover all workloads of the run so far.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct WorkloadView {
-    pub summary: String,
     pub status: &'static str,
-    pub can_stop: bool,
-    /// Throughput and p99 cover the last second while traffic runs, and otherwise the whole run.
-    pub is_running: bool,
-    pub commits_per_second: u64,
-    /// `None` without requests.
-    pub p99: Option<Duration>,
     pub commits: u64,
-    pub retries: u64,
+    /// Includes the requests whose commit may or may not have happened.
     pub failed: u64,
-    /// Requests whose commit may or may not have happened.
-    pub unknown: u64,
-    /// Arrivals that were dropped because the clients could not keep up.
-    pub shed: u64,
     /// The latest failure of the set-up, a transaction or an audit.
     pub last_error: Option<WorkloadError>,
 }
@@ -44,34 +33,17 @@ pub fn workload_view(view: LabView<'_, Process>) -> Option<WorkloadView> {
         _ => None,
     })?;
     let metrics = &view.lab_metrics()?.workload;
-    let now = view.cluster.now();
-    let whole_number =
-        |keyword| metrics.get(keyword, now).map_or(0, |value| value.millionths as u64 / 1_000_000);
     let totals = metrics.totals();
-    let is_running = traffic.phase() == Phase::Running;
-    let (commits_per_second, latencies) = if is_running {
-        (metrics.recent_throughput(now), metrics.recent_latencies(now))
-    } else {
-        (whole_number("throughput"), metrics.latencies(now))
-    };
-    let (status, can_stop) = match traffic.phase() {
-        Phase::New | Phase::Setup => ("setting up", true),
-        Phase::Running => ("running", true),
-        Phase::Draining | Phase::FinalAudit => ("stopping", false),
-        Phase::Finished => ("stopped", false),
+    let status = match traffic.phase() {
+        Phase::New | Phase::Setup => "setting up",
+        Phase::Running => "running",
+        Phase::Draining | Phase::FinalAudit => "stopping",
+        Phase::Finished => "stopped",
     };
     Some(WorkloadView {
-        summary: traffic.spec().summary(),
         status,
-        can_stop,
-        is_running,
-        commits_per_second,
-        p99: (latencies.sample_count() > 0).then(|| latencies.quantile(/* permille */ 990)),
         commits: totals.committed,
-        retries: totals.retries,
-        failed: totals.failed,
-        unknown: totals.unknown,
-        shed: whole_number("shed-operations"),
+        failed: totals.failed + totals.unknown,
         last_error: metrics
             .last_error()
             .map(|error| WorkloadError { at: error.at, text: error.event.describe() }),

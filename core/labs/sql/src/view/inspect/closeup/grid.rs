@@ -4,20 +4,21 @@ use super::Scene;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use shardlab_sql::{Dialect, Value};
 
 pub(in crate::view::inspect) const MAX_COLUMNS: usize = 5;
 const MAX_CELL_CHARS: usize = 20;
 
 /// The first rows of a table, an index, a message or a result.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grid {
     /// Empty for a result.
     pub title: String,
     /// A remark beside the title, such as `by hash(id)`.
     pub caption: String,
     /// The state of an index that queries may not use yet.
+    #[serde(skip_deserializing)]
     pub index_state: Option<&'static str>,
     pub columns: Vec<ColumnLabel>,
     pub rows: Vec<GridRow>,
@@ -26,7 +27,7 @@ pub struct Grid {
 }
 
 /// The name and the origin of a column.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ColumnLabel {
     pub name: String,
     /// The table that stores the column; `None` if the column is computed or part of a result.
@@ -37,7 +38,7 @@ pub struct ColumnLabel {
 }
 
 /// One row, with a formatted cell for each column of its grid.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GridRow {
     /// The stored rows that this one is, or was made from, such as `orders 3`.
     pub names: Vec<String>,
@@ -48,7 +49,7 @@ pub struct GridRow {
 }
 
 /// Whether other transactions can see and change a stored row.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RowState {
     #[default]
     Committed,

@@ -18,7 +18,7 @@ pub struct MergeStep {
 
 impl MergeStep {
     /// `None` unless `sql` is a plain SELECT.
-    pub(super) fn of(sql: &str) -> Option<Self> {
+    pub(crate) fn of(sql: &str) -> Option<Self> {
         let parsed = parse(sql, Dialect::Postgres).ok()?.pop()?;
         let Statement::Query(query) = &parsed.statement else { return None };
         let QueryTerm::Select(select) = &query.first else { return None };

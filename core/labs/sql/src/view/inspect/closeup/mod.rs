@@ -7,6 +7,7 @@
 //!
 //! `docs/course/rows.md` describes the picture for authors.
 
+mod execution;
 mod grid;
 mod lineage;
 mod merge;
@@ -19,6 +20,8 @@ mod stored;
 mod traffic;
 mod wording;
 
+pub(crate) use execution::execution;
+pub use execution::{Commit, Execution, ShardWork};
 pub use grid::{ColumnLabel, Grid, GridRow, RowState};
 pub(super) use grid::{MAX_COLUMNS, abbreviate, format_cell};
 pub use merge::MergeStep;
@@ -39,7 +42,7 @@ use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use options::Options;
 use palette::Palette;
-use recent::Execution;
+use recent::LatestStatement;
 use serde::Serialize;
 use shardlab_base::NodeId;
 use shardlab_runtime::session::Session;
@@ -140,7 +143,8 @@ pub fn closeup_view(
     let calls = scene.describe_calls(&activity);
     // The shard map also lists a shard that a resharding is still filling.
     let shard_count = state.configuration().owners.len();
-    let hides_replies = activity.statement.as_ref().is_some_and(Execution::reads_only_to_write);
+    let hides_replies =
+        activity.statement.as_ref().is_some_and(LatestStatement::reads_only_to_write);
     let shard_card = |shard| {
         let mut traffic = scene.shard_traffic(shard, &calls);
         if hides_replies {
@@ -148,7 +152,7 @@ pub fn closeup_view(
         }
         scene.shard_card(shard, traffic)
     };
-    let statement = |execution: &Execution<'_>| CurrentStatement {
+    let statement = |execution: &LatestStatement<'_>| CurrentStatement {
         client: wording::client_name(execution.client).into(),
         text: abbreviate(execution.text, MAX_STATEMENT_CHARS),
         merge: MergeStep::of(execution.text).unwrap_or_default(),

@@ -21,7 +21,7 @@ const MAX_SCANNED_EVENTS: u32 = 20_000;
 pub const SETUP_CLIENT: &str = "setup";
 
 /// The latest statement of one client.
-pub(super) struct Execution<'s> {
+pub(super) struct LatestStatement<'s> {
     pub(super) client: &'s str,
     pub(super) text: &'s str,
     /// `None` while the statement is running.
@@ -31,7 +31,7 @@ pub(super) struct Execution<'s> {
     latest_seq: u32,
 }
 
-impl Execution<'_> {
+impl LatestStatement<'_> {
     /// An update or a resharding first reads the rows that it will change. If those old rows stayed
     /// at the gateway in the picture, they would look like the statement's outcome.
     pub(super) fn reads_only_to_write(&self) -> bool {
@@ -60,7 +60,7 @@ impl Execution<'_> {
 
 /// The current statement, and the recent calls of all clients in the order of their sending.
 pub(super) struct Activity<'s> {
-    pub(super) statement: Option<Execution<'s>>,
+    pub(super) statement: Option<LatestStatement<'s>>,
     pub(super) calls: Vec<Call<'s>>,
 }
 
@@ -99,7 +99,7 @@ pub(super) fn activity<'s>(
     let recent = session.trace().since(seqs.start).take(seqs.len());
     let events: Vec<_> = recent.filter(|event| nodes.contains(event.node)).collect();
 
-    let is_followed = |execution: &Execution<'_>| match client {
+    let is_followed = |execution: &LatestStatement<'_>| match client {
         Some(client) => execution.client == client,
         None => execution.client != SETUP_CLIENT,
     };
@@ -112,7 +112,7 @@ pub(super) fn activity<'s>(
 }
 
 /// The latest statement of each client. Only scripts trace theirs, so others are found by message.
-fn executions<'s>(events: &[&'s Event]) -> BTreeMap<&'s str, Execution<'s>> {
+fn executions<'s>(events: &[&'s Event]) -> BTreeMap<&'s str, LatestStatement<'s>> {
     let mut latest = BTreeMap::new();
     let mut seen_requests = BTreeSet::new();
     for &event in events {
@@ -121,7 +121,7 @@ fn executions<'s>(events: &[&'s Event]) -> BTreeMap<&'s str, Execution<'s>> {
                 let (start_seq, latest_seq) = (event.seq, event.seq);
                 latest.insert(
                     client,
-                    Execution { client, text, outcome: None, start_seq, latest_seq },
+                    LatestStatement { client, text, outcome: None, start_seq, latest_seq },
                 );
             }
         };

@@ -72,8 +72,18 @@ impl Scene<'_> {
         let drawn = activity.calls.iter().filter(|call| call.request.shard.index() < MAX_SHARDS);
         let calls: Vec<_> =
             drawn.filter(|call| activity.is_current(call) || call.is_in_flight()).collect();
+        let latest = &calls[calls.len().saturating_sub(MAX_CALLS)..];
+        self.describe(latest.iter().copied(), |call| activity.is_current(call))
+    }
+
+    /// Names the columns of the first calls, which must be in the order of their sending.
+    pub(super) fn describe<'s>(
+        &self,
+        calls: impl Iterator<Item = &'s Call<'s>>,
+        is_current: impl Fn(&Call<'_>) -> bool,
+    ) -> Vec<DescribedCall<'s>> {
         let mut described = Vec::new();
-        for &call in &calls[calls.len().saturating_sub(MAX_CALLS)..] {
+        for call in calls.take(MAX_CALLS) {
             let inputs = stage_inputs(call);
             let columns_of = |input| relayed_columns(input, &described).unwrap_or_default();
             let stage_columns = |stage: usize| {
@@ -93,7 +103,7 @@ impl Scene<'_> {
             let origins = origins(inputs, &described).unwrap_or_default();
             described.push(DescribedCall {
                 call,
-                is_current: activity.is_current(call),
+                is_current: is_current(call),
                 input_columns,
                 reply_columns,
                 origins,
@@ -167,7 +177,7 @@ impl Scene<'_> {
         (described.is_current || !flight.payload.is_empty()).then_some(flight)
     }
 
-    fn request_grids(&self, described: &DescribedCall<'_>) -> Vec<Grid> {
+    pub(super) fn request_grids(&self, described: &DescribedCall<'_>) -> Vec<Grid> {
         let written = |write: &TableWrite| {
             let rows: Vec<_> = write.rows.iter().filter_map(|entry| entry.write.row()).collect();
             let columns = stored_columns(self.catalog, &write.table);
@@ -193,7 +203,7 @@ impl Scene<'_> {
         }
     }
 
-    fn response_grid(&self, described: &DescribedCall<'_>) -> Option<Grid> {
+    pub(super) fn response_grid(&self, described: &DescribedCall<'_>) -> Option<Grid> {
         let reply = described.call.reply?;
         let total = match &reply.response {
             // The size on the wire counts both images of a change.

@@ -5,14 +5,13 @@
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_program::Position;
 use web_sys::{HtmlTextAreaElement, KeyboardEvent};
 
-use super::{CodeError, Inputs, Options};
+use super::{CodeError, Inputs, Options, Position};
 
 pub(super) fn editor(field: NodeRef<html::Textarea>, inputs: Inputs, options: Options) -> AnyView {
     let Inputs { text, errors, .. } = inputs;
-    let Options { label, on_change, on_run, .. } = options;
+    let Options { label, example, on_change, on_run, .. } = options;
     let run_on_shortcut = move |event: KeyboardEvent| {
         if event.key() == "Enter" && (event.ctrl_key() || event.meta_key()) {
             event.prevent_default();
@@ -24,7 +23,7 @@ pub(super) fn editor(field: NodeRef<html::Textarea>, inputs: Inputs, options: Op
     };
     let current_errors = move || errors.read().within(&text.read()).to_vec();
     view! {
-        <textarea class="code-editor-plain" node_ref=field aria-label=label
+        <textarea class="code-editor-plain" node_ref=field aria-label=label placeholder=example
             spellcheck="false" autocapitalize="off" prop:value=move || text.get()
             on:input=move |event| on_change.run(event_target_value(&event))
             on:keydown=run_on_shortcut></textarea>
@@ -46,7 +45,7 @@ pub(super) fn go_to(field: &HtmlTextAreaElement, position: Position) {
     let _ = field.focus();
 }
 
-fn position_at(text: &str, offset: u32) -> Position {
+pub(super) fn position_at(text: &str, offset: u32) -> Position {
     let mut position = Position { line: 1, column: 1 };
     for unit in text.encode_utf16().take(offset as usize) {
         position = if unit == u16::from(b'\n') {

@@ -5,14 +5,11 @@ use std::cell::{Cell, RefCell};
 use js_sys::{Object, Promise, Reflect};
 use leptos::prelude::*;
 use serde::Serialize;
-use shardlab_lab_program::Position;
 use wasm_bindgen::prelude::*;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::HtmlElement;
 
-use super::{CodeError, Options};
-
-const API_REFERENCE: &str = include_str!("../../../../../static/exercises/api.md");
+use super::{CodeError, Language, Options, Position};
 
 thread_local! {
     static MODULE: RefCell<Option<EditorModule>> = const { RefCell::new(None) };
@@ -74,6 +71,7 @@ pub(super) struct Editor {
     handle: EditorHandle,
     _on_change: Closure<dyn Fn(String)>,
     _on_run: Closure<dyn Fn()>,
+    _sql_callbacks: Vec<Closure<dyn Fn(String) -> JsValue>>,
 }
 
 impl Editor {
@@ -84,23 +82,39 @@ impl Editor {
         text: &str,
         options: Options,
     ) -> Option<Self> {
-        let Options { label, opens_at_todo, on_change, on_run } = options;
+        let Options { label, language, example, opens_at_todo, on_change, on_run } = options;
         let on_change = Closure::<dyn Fn(String)>::new(move |text| on_change.run(text));
         let on_run = Closure::<dyn Fn()>::new(move || on_run.run(()));
-        let properties = [
+        let mut sql_callbacks = Vec::new();
+        let language = match language {
+            Language::JavaScript { api } => ("api", api()),
+            Language::Sql { highlight, complete } => {
+                let stretches = move |text: String| {
+                    let length = |start, end| text[start..end].encode_utf16().count();
+                    let spans = highlight(&text).into_iter();
+                    to_js(&Vec::from_iter(
+                        spans.map(|span| (length(span.start, span.end), span.class)),
+                    ))
+                };
+                sql_callbacks = vec![
+                    Closure::new(stretches),
+                    Closure::new(move |text| to_js(&complete.run(text))),
+                ];
+                let values = sql_callbacks.iter().map(|callback| callback.as_ref().clone());
+                ("sql", to_object(["highlight", "complete"].into_iter().zip(values))?.into())
+            }
+        };
+        let properties = to_object([
             ("doc", text.into()),
             ("label", label.into()),
+            ("example", example.into()),
             ("opensAtTodo", opens_at_todo.into()),
-            ("api", to_js(&shardlab_exercises::api_entries(API_REFERENCE))),
+            language,
             ("onChange", on_change.as_ref().clone()),
             ("onRun", on_run.as_ref().clone()),
-        ];
-        let object = Object::new();
-        for (name, value) in properties {
-            Reflect::set(&object, &name.into(), &value).ok()?;
-        }
-        let handle = module.create_editor(host, &object).ok()?;
-        Some(Self { handle, _on_change: on_change, _on_run: on_run })
+        ])?;
+        let handle = module.create_editor(host, &properties).ok()?;
+        Some(Self { handle, _on_change: on_change, _on_run: on_run, _sql_callbacks: sql_callbacks })
     }
 
     /// Has no effect if the editor already holds this text.
@@ -122,6 +136,14 @@ impl Drop for Editor {
     fn drop(&mut self) {
         self.handle.destroy();
     }
+}
+
+fn to_object(properties: impl IntoIterator<Item = (&'static str, JsValue)>) -> Option<Object> {
+    let object = Object::new();
+    for (name, value) in properties {
+        Reflect::set(&object, &name.into(), &value).ok()?;
+    }
+    Some(object)
 }
 
 fn to_js(value: &(impl Serialize + ?Sized)) -> JsValue {

@@ -13,7 +13,7 @@ use shardlab_ui::player::session::{Session, Time};
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 use shardlab_ui::widgets::transient_list::transient_list;
 
-use crate::history::Selection;
+use super::selection::Selection;
 
 /// Resharding can take thousands of requests.
 const MAX_SPANS: usize = 300;
@@ -32,7 +32,7 @@ impl Axis {
     }
 }
 
-pub(crate) fn waterfall(selection: Selection) -> impl IntoView {
+pub(super) fn waterfall(selection: Selection) -> impl IntoView {
     let player = selection.player;
     // A completed statement does not change, so neither playback nor a later action reads its
     // events again. They may have been evicted by then.

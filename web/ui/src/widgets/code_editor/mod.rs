@@ -1,4 +1,4 @@
-//! The editor for a JavaScript program.
+//! The editor for a JavaScript program or for SQL.
 //!
 //! CodeMirror is a separate download, which may be slow or may fail. The component therefore begins
 //! as a plain text area, in which everything but highlighting and completion works, and replaces it
@@ -10,12 +10,37 @@ mod plain;
 
 use leptos::html;
 use leptos::prelude::*;
-use shardlab_lab_program::Position;
-use shardlab_ui::widgets::button::Button;
+use wasm_bindgen::JsValue;
 
+use super::button::Button;
+use super::editor::HighlightSpan;
 use binding::Editor;
 use errors::Marks;
 pub use errors::{CodeError, CodeErrors};
+
+/// A place in the text. Both numbers begin at 1, and columns count UTF-16 code units.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Position {
+    pub line: u32,
+    pub column: u32,
+}
+
+impl Position {
+    /// The place that follows `text`.
+    #[must_use]
+    pub fn after(text: &str) -> Self {
+        plain::position_at(text, u32::MAX)
+    }
+}
+
+/// The language of the text, with the sources of its highlighting and completion.
+#[derive(Clone, Copy)]
+pub enum Language {
+    /// `api` returns the entries that `createEditor` takes.
+    JavaScript { api: fn() -> JsValue },
+    /// `complete` takes the text before the cursor, and returns the words that may replace its last one.
+    Sql { highlight: fn(&str) -> Vec<HighlightSpan>, complete: Callback<String, Vec<String>> },
+}
 
 #[derive(Clone, Copy, PartialEq)]
 enum Status {
@@ -33,6 +58,10 @@ pub fn CodeEditor(
     /// The accessible name.
     #[prop(into)]
     label: String,
+    language: Language,
+    /// Shown while the text is empty.
+    #[prop(optional)]
+    example: &'static str,
     /// Whether the cursor begins at the first TODO of the text instead of at its top.
     #[prop(optional)]
     opens_at_todo: bool,
@@ -48,7 +77,8 @@ pub fn CodeEditor(
     on_run: Callback<()>,
 ) -> impl IntoView {
     let (host, field) = (NodeRef::<html::Div>::new(), NodeRef::<html::Textarea>::new());
-    let options = StoredValue::new(Options { label, opens_at_todo, on_change, on_run });
+    let options =
+        StoredValue::new(Options { label, language, example, opens_at_todo, on_change, on_run });
     let status = RwSignal::new(Status::Loading);
     let editor = StoredValue::new_local(None::<Editor>);
     let mount = move |module: binding::EditorModule| {
@@ -74,7 +104,7 @@ pub fn CodeEditor(
         });
     };
     // CodeMirror's styles cannot be recorded, so a recording and its takeover show the plain field.
-    shardlab_ui::shell::when_uncovered(load);
+    crate::shell::when_uncovered(load);
     let inputs = Inputs { text, errors, go_to, status };
     keep_in_step(inputs, editor, field);
 
@@ -95,6 +125,8 @@ pub fn CodeEditor(
 #[derive(Clone)]
 struct Options {
     label: String,
+    language: Language,
+    example: &'static str,
     opens_at_todo: bool,
     on_change: Callback<String>,
     on_run: Callback<()>,

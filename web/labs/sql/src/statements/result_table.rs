@@ -9,7 +9,7 @@ use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 
-use crate::history::Selection;
+use super::selection::Selection;
 
 const PAGE_ROWS: usize = 8;
 
@@ -24,7 +24,7 @@ struct ChosenPage {
     page: usize,
 }
 
-pub(crate) fn result_table(selection: Selection) -> impl IntoView {
+pub(super) fn result_table(selection: Selection) -> impl IntoView {
     let Selection { player, statement, .. } = selection;
     let row_count = move || {
         unsubscribe_on_cleanup();

@@ -1,20 +1,17 @@
 //! The heat map of a workload: a row for each shard, and a column for each interval of time.
 //!
 //! A cell's shade shows the shard's load against capacity. Selecting a cell lists its busiest
-//! keys with their statements. If one key stands out, the panel offers *cures*: commands that add a
-//! cache, for example. A cure takes effect at the playhead, so that the map then shows the
-//! load before and after it. `shardlab_lab_sql::view::heat` computes all of this.
+//! keys with their statements. `shardlab_lab_sql::view::heat` computes all of this.
 
 use leptos::prelude::*;
-use shardlab_builder::parts::with_requirement;
 use shardlab_lab_sql::view::heat::{
-    CellDetails, CellPosition, CellRange, Cure, HeatMap, KeyLoad, StatementCount, cell_details,
+    CellDetails, CellPosition, CellRange, HeatMap, KeyLoad, StatementCount, cell_details,
     first_hot_cell, heat_map,
 };
 use shardlab_layout::chart::Shading;
 use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
-use shardlab_ui::player::session::{PlannedStatement, Session, Time};
+use shardlab_ui::player::session::Time;
 use shardlab_ui::views::heat::{Gesture, RelativeLoad, SelectableGrid};
 use shardlab_ui::widgets::button::Button;
 
@@ -33,8 +30,6 @@ struct Heat {
     cluster: Cluster,
     map: Memo<HeatMap>,
     selected: RwSignal<Option<Selection>>,
-    /// Confirms the last cure.
-    notice: RwSignal<String>,
     /// The map's focusable element.
     frame: NodeRef<leptos::html::Div>,
 }
@@ -55,7 +50,6 @@ impl Heat {
         });
         // Pause, or the map would change under the selection.
         self.cluster.player.pause();
-        self.notice.set(String::new());
         self.selected.set(selection);
     }
 
@@ -74,64 +68,32 @@ impl Heat {
         }
         true
     }
-
-    /// Adds the cure's commands to the scenario at the playhead, and plays on.
-    fn apply(self, cure: &Cure) {
-        let player = self.cluster.player;
-        let at = player.read(Session::seek_target);
-        let name = self.cluster.view.with_untracked(|view| view.name.clone());
-        // The button is about to be removed, so the map takes over its focus.
-        if let Some(frame) = self.frame.get_untracked() {
-            let _ = frame.focus();
-        }
-        self.selected.set(None);
-        self.notice.set(format!(
-            "Added at {}: {}",
-            unit::time(at.0 as f64),
-            cure.commands.join("; ")
-        ));
-        // A cure may need a cluster option that the scenario lacks, such as a cache node.
-        let labs = player.labs.simulation_registry;
-        let scenario = with_requirement(labs, &player.text.get_untracked(), &name, cure.requires);
-        let statements: Vec<_> = cure.commands.iter().map(PlannedStatement::now).collect();
-        player.replace_and_inject(&scenario, &statements);
-    }
 }
 
-/// The map with the details of its selected cell. It is hidden until a workload has started.
-pub(crate) fn panel(cluster: Cluster) -> AnyView {
+/// The map with the details of its selected cell.
+pub(super) fn panel(cluster: Cluster) -> AnyView {
     let Cluster { player, index, .. } = cluster;
     let map = Memo::new(move |_| {
         player.text.track();
         player.coarse_revision.track();
         player.read(|session| heat_map(session, index)).unwrap_or_default()
     });
-    let state = Heat {
-        cluster,
-        map,
-        selected: RwSignal::new(None),
-        notice: RwSignal::new(String::new()),
-        frame: NodeRef::new(),
-    };
+    let state = Heat { cluster, map, selected: RwSignal::new(None), frame: NodeRef::new() };
     let details = Memo::new(move |_| {
         let Selection { time, row } = state.selected.get()?;
         map.track();
         player.read(|session| cell_details(session, index, time, row))
     });
-    let status = move || {
-        details.with(|details| details.as_ref().map(summary)).unwrap_or_else(|| state.notice.get())
-    };
-    let is_hidden = move || map.read().rows.is_empty() && state.notice.read().is_empty();
+    let status = move || details.read().as_ref().map(summary);
     view! {
-        <div class="sql-heat" data-role="sql-heat" hidden=is_hidden>
+        <div class="sql-heat" data-role="sql-heat">
             <div class="sql-toolbar">
-                <h4>"Load per shard"</h4>
                 <Button label="Inspect hot spot" class="small" data_role="sql-heat-inspect"
                     on_press=move |()| state.select_hot_cell() />
             </div>
             {figure(state)}
             <p role="status" data-role="sql-heat-status">{status}</p>
-            {move || details.get().map(|details| cures_and_keys(state, &details))}
+            {move || details.get().map(|details| keys(&details))}
         </div>
     }
     .into_any()
@@ -178,31 +140,14 @@ fn summary(cell: &CellDetails) -> String {
         String::new()
     };
     format!(
-        "{}, {from} to {until}: {count} of {total} statements{sample}. {}",
-        readable(&cell.row_name),
-        readable(&cell.diagnosis)
+        "{}, {from} to {until}: {count} of {total} statements{sample}.",
+        readable(&cell.row_name)
     )
 }
 
-fn cures_and_keys(state: Heat, details: &CellDetails) -> AnyView {
-    let cures = details.cures.iter().cloned().map(|cure| {
-        let (label, trade_off) = (cure.label, cure.trade_off);
-        let role = format!("sql-cure-{}", label.to_lowercase());
-        view! {
-            <li>
-                <Button label=label class="small" data_role=role
-                    on_press=move |()| state.apply(&cure) />
-                {trade_off}
-            </li>
-        }
-    });
-    let cures = cures.collect_view();
+fn keys(details: &CellDetails) -> AnyView {
     let keys = details.keys.iter().map(|load| key_entry(load, details.sampled)).collect_view();
-    view! {
-        <ul class="sql-cures" aria-label="Cures">{cures}</ul>
-        <dl data-role="sql-heat-keys">{keys}</dl>
-    }
-    .into_any()
+    view! { <dl data-role="sql-heat-keys">{keys}</dl> }.into_any()
 }
 
 /// A key with its share of the `total` sampled statements, and its most frequent ones.
