@@ -23,13 +23,14 @@ fn open<'a, 'b>(ctx: &'a mut TestContext<'b>, text: &str) -> Result<lab::LabPage
     lab::open_with_params(ctx, text, "&view=statements")
 }
 
-/// Replaces the text of the open editor.
+/// Replaces the text of the open editor, as pasting would.
 pub(super) fn write(lab: &lab::LabPage<'_, '_>, text: &str) -> Result<(), String> {
     let window = lab.ctx.window;
     window.find("[data-role=sql-editor] [data-role=code-editor][data-ready]")?;
     window.run(&format!("{EDITOR}.querySelector('.cm-content').focus()"), &[])?;
     window.key("Control+a")?;
-    window.type_text(text)
+    // Each typed key would wait for a frame of the running simulation.
+    window.run("document.execCommand('insertText', false, arguments[0])", &[text.into()]).map(drop)
 }
 
 /// Opens the editor, and runs `text` in it.

@@ -67,6 +67,8 @@ pub fn Lab(
     let is_endless = player.watch_text(Session::is_endless);
     // A playground is there to be operated, whereas an example is there to be read.
     let is_playground = Memo::new(move |_| !embed && (page.is_preset.get() || is_endless.get()));
+    // Such an example is a starting point for the user's own design, and its view shows its claims.
+    let is_workbench = player.watch_text(StageMode::is_about_statements);
     let explains_action = Memo::new(move |_| is_playground.get() && page.has_tabs.get());
     let has_drawer =
         move || page.script_open.get() || page.builder_open.get() || page.program_open.get();
@@ -77,6 +79,7 @@ pub fn Lab(
             class:embed=embed
             class:is-playground=is_playground
             class:endless=is_endless
+            class:is-workbench=is_workbench
             class:shows-statements=move || player.stage_mode.get() == StageMode::Statements
             class:no-machines=move || !has_machines.get()
             class:no-script=move || !has_drawer()

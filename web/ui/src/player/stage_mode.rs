@@ -58,16 +58,22 @@ impl StageMode {
         if self == current { Self::Nodes } else { self }
     }
 
+    /// Whether the scenario names the statements view as its evidence.
+    #[must_use]
+    pub fn is_about_statements(session: &Session) -> bool {
+        session.scenario().evidence.view.as_deref() == Some(Self::Statements.encode())
+    }
+
     /// Scenarios that compare alternatives open on their results. An endless run has no final
     /// results and is there to be watched, so it opens on its nodes.
     #[must_use]
     pub fn default_for(labs: &Labs, session: &Session) -> Self {
-        let is_asked_for =
-            session.scenario().evidence.view.as_deref() == Some(Self::Statements.encode());
         let statements = labs.statements_view(session);
         if (session.is_comparison() || is_design(session)) && !session.is_endless() {
             Self::Results
-        } else if statements.is_some_and(|view| is_asked_for || (view.opens_first)(session)) {
+        } else if statements
+            .is_some_and(|view| Self::is_about_statements(session) || (view.opens_first)(session))
+        {
             Self::Statements
         } else {
             Self::Nodes

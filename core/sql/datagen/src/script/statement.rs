@@ -11,7 +11,7 @@
 //!   on p1.n = uniform(i + 2000, 1, 100)
 //! ```
 
-use super::{Batch, Filler, constrained, is_one_to_one, plausible};
+use super::{Batch, CHILD_ROWS, Filler, constrained, is_one_to_one, plausible};
 use crate::InsertHead;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -43,6 +43,8 @@ pub(super) struct Insert<'t> {
     values: BTreeMap<usize, String>,
     /// JOIN clauses that supply the keys of parent rows.
     joins: Vec<String>,
+    /// A foreign key overlaps another, so a join may compare each new row with every parent row.
+    has_quadratic_join: bool,
 }
 
 impl<'t> Insert<'t> {
@@ -53,7 +55,8 @@ impl<'t> Insert<'t> {
         rows: i64,
         strictness: Strictness,
     ) -> Result<Batch, String> {
-        let mut insert = Self { table, values: BTreeMap::new(), joins: Vec::new() };
+        let mut insert =
+            Self { table, values: BTreeMap::new(), joins: Vec::new(), has_quadratic_join: false };
         let (mut keys, keys_without_parents): (Vec<_>, Vec<_>) =
             table.foreign_keys.iter().partition(|key| filler.count(&key.referenced_table) > 0);
         // A composite key often implies the narrower keys that it overlaps.
@@ -61,6 +64,7 @@ impl<'t> Insert<'t> {
         for key in keys {
             insert.reference_parent(filler, key);
         }
+        let rows = if insert.has_quadratic_join { rows.min(CHILD_ROWS) } else { rows };
         let last = last_row_number(filler, table);
         let numbers = last.saturating_add(1)..=last.saturating_add(rows);
         insert.generate_values(filler, strictness, &numbers);
@@ -146,6 +150,7 @@ impl<'t> Insert<'t> {
         let mut window = format!("order by {}", names.join(", "));
         let mut rank = String::from(pick);
         if !decided.is_empty() {
+            self.has_quadratic_join = true;
             let partition = format!("partition by {}", decided.join(", "));
             outputs += &format!("count(*) over ({partition}) c, ");
             window = format!("{partition} {window}");

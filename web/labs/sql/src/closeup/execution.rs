@@ -15,6 +15,8 @@ use super::Closeup;
 use super::grid::{grid, grids};
 
 const MAX_SHARDS: usize = 6;
+/// A shard is marked if it has sent nothing, or has read this many rows for each that it has sent.
+const WASTE_FACTOR: u64 = 100;
 
 /// A function that draws a grid of rows outside a close-up.
 pub(crate) fn grid_drawer(player: Player) -> impl Fn(&Grid) -> AnyView + Copy {
@@ -26,7 +28,12 @@ pub(crate) fn execution(player: Player, execution: Memo<Execution>) -> AnyView {
     let closeup = Closeup::empty(player);
     let columns = move || {
         let execution = execution.read();
-        Vec::from_iter(drawn_shards(&execution).into_iter().map(|shard| column(closeup, shard)))
+        // An aggregate needs all the rows that it reads, so only a shard without any result has wasted them.
+        let marks_waste =
+            execution.shards.iter().any(|shard| shard.is_asked && shard.rows_sent == 0);
+        Vec::from_iter(
+            drawn_shards(&execution).into_iter().map(|shard| column(closeup, shard, marks_waste)),
+        )
     };
     let omitted = move || {
         let total = execution.read().shards.len();
@@ -54,15 +61,18 @@ fn drawn_shards(execution: &Execution) -> Vec<&ShardWork> {
     shards
 }
 
-fn column(closeup: Closeup, shard: &ShardWork) -> AnyView {
+fn column(closeup: Closeup, shard: &ShardWork, marks_waste: bool) -> AnyView {
     let status = match shard {
         ShardWork { is_asked: false, .. } => "not asked".into(),
         ShardWork { is_silent: true, .. } => "no reply".into(),
         ShardWork { has_committed: true, .. } => "commits".into(),
-        ShardWork { rows_read: 0, rows_received: 0, .. } => "has none".into(),
+        ShardWork { rows_read: 0, rows_received: 0, .. } => "asked, but has none".into(),
         ShardWork { rows_read: 0, .. } => String::new(),
         ShardWork { rows_read, .. } => format!("reads {}", unit::with_commas(*rows_read)),
     };
+    let found_little = shard.rows_sent * WASTE_FACTOR <= shard.rows_read && marks_waste;
+    let is_wasted =
+        shard.is_asked && shard.rows_received == 0 && !shard.has_committed && found_little;
     let tray = (!shard.received.is_empty()).then(|| {
         view! { <div class="rows-tray"><span class="closeup-label">"received"</span>{grids(closeup, &shard.received)}</div> }
     });
@@ -86,7 +96,7 @@ fn column(closeup: Closeup, shard: &ShardWork) -> AnyView {
                     <b data-pictogram="database">{format!("Shard {}", shard.id)}</b>
                     <span class="closeup-label">{shard.wait.map(|wait| unit::time(wait.0 as f64))}</span>
                 </div>
-                <p class="closeup-label rows-status">{status}</p>
+                <p class="closeup-label rows-status" class:waiting=is_wasted>{status}</p>
                 {grids(closeup, &shard.found)}
                 {tray}
             </div>

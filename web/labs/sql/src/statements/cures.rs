@@ -8,6 +8,7 @@ use shardlab_builder::parts::with_requirement;
 use shardlab_lab_sql::view::profile::{
     Assessment, Cause, Cure, Finding, StatementId, StatementProfile, assess,
 };
+use shardlab_ui::player::StageMode;
 use shardlab_ui::player::session::WhatIf;
 use shardlab_ui::player::session::comparison::Comparison;
 use shardlab_ui::url::{self, LEARN_ROUTE};
@@ -56,12 +57,13 @@ pub(super) fn column(state: Statements) -> AnyView {
         selected.read().as_ref().is_some_and(|statement| statement.is_diagnosed)
     });
     let diagnosis = move || {
-        let (heading, findings) = match (old_findings.get(), findings.get()?) {
-            (Some(old), _) if trials.is_comparing() && !old.is_empty() => {
-                ("Why it was costly", old)
-            }
-            (_, present) if present.is_empty() => ("Diagnosis", present),
-            (_, present) => ("Why it is costly", present),
+        let present = findings.get()?;
+        let (heading, findings) = match old_findings.get().filter(|_| trials.is_comparing()) {
+            Some(old) if present.is_empty() && !old.is_empty() => ("Why it was costly", old),
+            _ if present.is_empty() => ("Diagnosis", present),
+            Some(old) if old.is_empty() => ("Why it is now costly", present),
+            Some(_) => ("Why it is still costly", present),
+            None => ("Why it is costly", present),
         };
         let verdict = if is_diagnosed.get() {
             "Nothing stands out: no scatter, scan, costly join, deep offset, hot key or commit across shards."
@@ -129,8 +131,7 @@ fn cures(state: Statements, patient: Signal<Option<StatementProfile>>) -> AnyVie
     });
     // An example tells a story of its own, which further runs in the background would slow down.
     let is_story = player.watch_text(|session| {
-        let evidence = &session.scenario().evidence;
-        !evidence.claims.is_empty() && evidence.view.as_deref() != Some("statements")
+        !session.scenario().evidence.claims.is_empty() && !StageMode::is_about_statements(session)
     });
     let is_requested = RwSignal::new(false);
     let is_wanted =
@@ -211,8 +212,7 @@ fn card(state: Statements, patient: Memo<Option<StatementId>>, candidate: Candid
     });
     let effects = move || {
         let Assessment { gains, prices } = assessment.get()?;
-        let line =
-            |class: &'static str| move |text: String| view! { <span class=class>{text}</span> };
+        let line = |class: &'static str| move |text: String| view! { <span class=class>{text.replace(" %", "\u{a0}%")}</span> };
         let no_gain = gains.is_empty().then(|| line("no-gain")("No gain was measured.".to_owned()));
         let (gains, prices) =
             (gains.into_iter().map(line("gain")), prices.into_iter().map(line("price")));

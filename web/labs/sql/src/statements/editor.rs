@@ -20,7 +20,7 @@ use shardlab_lab_sql::view::statement_view::FORCED_PLAN_CLIENT;
 use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::lab::OffersWhatIf;
-use shardlab_ui::player::session::{Session, WhatIf};
+use shardlab_ui::player::session::{Duration, Edit, Session, WhatIf};
 use shardlab_ui::player::{EXECUTION_BUDGET, Player};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::code_editor::{CodeEditor, CodeError, CodeErrors, Language, Position};
@@ -38,6 +38,7 @@ const CLIENTS: [&str; 3] = ["you", "second", "third"];
 /// Playback pauses this long after a write. Secondary shards apply a commit after the client has
 /// its reply, and their row counts would otherwise lag.
 const SETTLE_MICROS: u64 = 20_000;
+const QUERY_TIME: Duration = Duration::seconds(2);
 const MAX_SHOWN_CHARS: f64 = 600.0;
 const EXAMPLE_TABLES: &str = "\
 create table customers (id int primary key, name text);
@@ -203,6 +204,13 @@ impl Editor {
         // An endless run is never fully simulated, so there it takes the user's confirmation.
         let is_confirmed = cost == Cost::Slow && player.read(Session::is_endless);
         let was_live = player.is_live();
+        // Every cure repeats the whole run, so a query extends a finite one only as far as it needs.
+        let needed = player.read(Session::seek_target) + QUERY_TIME;
+        if starts_with_keyword(&text, &["select"])
+            && player.read(|session| !session.is_endless() && session.end() < needed)
+        {
+            player.apply_edit(&Edit::End(needed));
+        }
         submit_sql(player, &client, &text);
         if is_confirmed || (was_fully_simulated && cost != Cost::Unknown) {
             player.continue_past_halt();

@@ -3,7 +3,7 @@
 
 use leptos::prelude::*;
 use shardlab_lab_sql::view::inspect::WorkloadView;
-use shardlab_lab_sql::view::profile::{Profile, StatementId};
+use shardlab_lab_sql::view::profile::{Profile, StatementId, StatementProfile};
 use shardlab_lab_sql::view::statement_view::CompletionStatus;
 use shardlab_lab_sql::view::view_model::{self, StatementSummary};
 use shardlab_layout::unit;
@@ -20,11 +20,22 @@ const MAX_INITIAL_STATEMENTS: usize = 5;
 #[derive(Clone, PartialEq)]
 struct ListedRequest {
     name: String,
-    /// Of the workload's CPU time.
+    /// Of the workload's CPU time. During a what-if, both shares are of the earlier run's.
     share: f64,
+    earlier_share: Option<f64>,
     label: String,
     needs_attention: bool,
     is_selected: bool,
+}
+
+impl ListedRequest {
+    fn share_text(&self) -> String {
+        let percent = |share: f64| format!("{:.0}", 100.0 * share);
+        match self.earlier_share.map(percent) {
+            Some(old) if old != percent(self.share) => format!("{old} → {} %", percent(self.share)),
+            _ => format!("{} %", percent(self.share)),
+        }
+    }
 }
 
 #[derive(Clone, PartialEq)]
@@ -33,13 +44,26 @@ struct ListedStatement {
     is_selected: bool,
 }
 
-fn listed_requests(profile: &Profile, selected: Option<&StatementId>) -> Vec<ListedRequest> {
-    let total: f64 = profile.workload.iter().map(|request| request.total_cpu_nanos() as f64).sum();
-    let listed = profile.workload.iter().filter_map(|request| {
-        let StatementId::Workload(name) = &request.id else { return None };
+/// During a what-if, the statements keep the order and the scale of the `earlier` run. Otherwise a cure
+/// for one statement would make all others seem to grow.
+fn listed_requests(
+    profile: &Profile,
+    earlier: Option<&Profile>,
+    selected: Option<&StatementId>,
+) -> Vec<ListedRequest> {
+    let reference = earlier.filter(|earlier| !earlier.workload.is_empty());
+    let ordered = &reference.unwrap_or(profile).workload;
+    let total: f64 = ordered.iter().map(|request| request.total_cpu_nanos() as f64).sum();
+    let listed = ordered.iter().filter_map(|old| {
+        let (StatementId::Workload(name), Some(request)) = (&old.id, profile.get(&old.id)) else {
+            return None;
+        };
+        let share =
+            |run: &StatementProfile| old.count as f64 * run.cost.cpu_nanos as f64 / total.max(1.0);
         Some(ListedRequest {
             name: name.clone(),
-            share: request.total_cpu_nanos() as f64 / total.max(1.0),
+            share: share(request),
+            earlier_share: reference.map(|_| share(old)),
             label: request.label(),
             needs_attention: !request.findings.is_empty() || request.cost.failure_percent >= 50,
             is_selected: selected == Some(&request.id),
@@ -51,7 +75,15 @@ fn listed_requests(profile: &Profile, selected: Option<&StatementId>) -> Vec<Lis
 pub(super) fn lists(state: Statements) -> AnyView {
     let Statements { selection, workload, editor, .. } = state;
     let requests = transient_list(
-        move || listed_requests(&workload.read(), selection.request.read().as_ref()),
+        move || {
+            // Only a finished run can be compared with the earlier one.
+            let earlier = state.trials.changed_run().and(state.trials.earlier_run());
+            listed_requests(
+                &workload.read(),
+                earlier.as_ref().map(|run| &run.profile),
+                selection.request.read().as_ref(),
+            )
+        },
         |request| request.name.clone(),
         move |request| request_item(state, request),
     );
@@ -120,7 +152,7 @@ fn request_item(state: Statements, request: ReadSignal<ListedRequest>) -> AnyVie
                 aria-pressed=move || request.read().is_selected.to_string()
                 style=("--share", move || format!("{:.0}%", 100.0 * request.read().share))>
                 <b>{name.clone()}</b>
-                <span>{move || format!("{:.0} %", 100.0 * request.read().share)}</span>
+                <span>{move || request.read().share_text()}</span>
                 <small class:waiting=move || request.read().needs_attention>{move || request.get().label}</small>
             </button>
         </li>

@@ -7,7 +7,7 @@ use shardlab_lab_sql::view::inspect::closeup::{Commit, Execution};
 use shardlab_lab_sql::view::profile::{self, Profile, StatementId, StatementProfile};
 use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
-use shardlab_ui::player::session::Session;
+use shardlab_ui::player::session::{Session, WhatIf};
 use shardlab_ui::widgets::transient_list::positional_list;
 
 use super::Statements;
@@ -21,14 +21,39 @@ const MAX_PANES: usize = 2;
 struct Pane {
     /// Empty if there is no other pane.
     title: String,
+    /// The change that the run has, if it is that of a what-if.
+    subtitle: String,
     execution: Execution,
-    cpu_time: String,
+    figures: [Figure; 5],
+}
+
+/// A measure of the statement's cost, of which less is better.
+#[derive(Clone, PartialEq, Serialize)]
+struct Figure {
+    amount: u64,
+    text: String,
+    label: String,
+    /// `better` or `worse`, if the figure clearly differs from that of an earlier run.
+    trend: &'static str,
 }
 
 impl Pane {
     fn new(title: &str, statement: &StatementProfile) -> Self {
-        let cpu_time = unit::time(statement.cost.cpu_nanos as f64 / 1_000.0);
-        Self { title: title.into(), execution: statement.execution.clone(), cpu_time }
+        let (execution, figures) = (statement.execution.clone(), figures(statement));
+        Self { title: title.into(), subtitle: String::new(), execution, figures }
+    }
+
+    /// Marks the figures that differ from those of `earlier` by more than a tenth.
+    fn compared_with(mut self, earlier: &Self) -> Self {
+        let is_clearly_more = |amount: u64, other: u64| amount > other + other / 10;
+        for (figure, old) in self.figures.iter_mut().zip(&earlier.figures) {
+            if is_clearly_more(old.amount, figure.amount) {
+                figure.trend = "better";
+            } else if is_clearly_more(figure.amount, old.amount) {
+                figure.trend = "worse";
+            }
+        }
+        self
     }
 }
 
@@ -43,12 +68,17 @@ fn counterpart(session: &Session, cluster: usize, id: &StatementId) -> Option<St
 }
 
 pub(super) fn pictures(state: Statements) -> AnyView {
-    let Statements { selected, earlier, cluster, .. } = state;
+    let Statements { selected, earlier, cluster, trials, .. } = state;
     let player = cluster.player;
     let panes = player.watch_text(move |session| {
         let Some(selected) = selected.get() else { return Vec::new() };
         if let Some(earlier) = earlier.get() {
-            return vec![Pane::new("Before", &earlier), Pane::new("What if", &selected)];
+            let subtitle =
+                trials.base.read().as_ref().and_then(WhatIf::describe).unwrap_or_default();
+            let before = Pane::new("Before", &earlier);
+            let changed =
+                Pane { subtitle, ..Pane::new("What if", &selected).compared_with(&before) };
+            return vec![before, changed];
         }
         let clusters = session.clusters_of::<Process>();
         if clusters.len() != MAX_PANES {
@@ -68,11 +98,10 @@ pub(super) fn pictures(state: Statements) -> AnyView {
         let execution = Memo::new(move |_| pane.read().execution.clone());
         view! {
             <figure class="statements-pane" data-role="sql-pane">
-                <figcaption hidden=move || pane.read().title.is_empty()>{move || pane.get().title}</figcaption>
-                <dl>
-                    {move || figures(&execution.read())}
-                    <div><dt>"of CPU"</dt><dd>{move || pane.get().cpu_time}</dd></div>
-                </dl>
+                <figcaption hidden=move || pane.read().title.is_empty()>
+                    <b>{move || pane.get().title}</b>" "{move || pane.get().subtitle}
+                </figcaption>
+                <dl>{move || pane.read().figures.clone().map(figure)}</dl>
                 {closeup::execution(player, execution)}
             </figure>
         }
@@ -82,26 +111,33 @@ pub(super) fn pictures(state: Statements) -> AnyView {
         .into_any()
 }
 
-fn figures(execution: &Execution) -> impl IntoView + use<> {
+fn figures(StatementProfile { execution, cost, .. }: &StatementProfile) -> [Figure; 5] {
     let shards = &execution.shards;
     let asked = shards.iter().filter(|shard| shard.is_asked).count() as u64;
     let read = shards.iter().map(|shard| shard.rows_read).sum();
     let shipped = shards.iter().map(|shard| shard.rows_sent + shard.rows_received).sum();
     let at_least = if execution.is_abridged { "≥ " } else { "" };
-    let figure = |count: u64, noun: &str, rest: &str| {
-        let label = format!("{noun}{}{rest}", if count == 1 { "" } else { "s" });
-        (format!("{at_least}{}", unit::with_commas(count)), label)
+    let count = |amount: u64, noun: &str, rest: &str| Figure {
+        amount,
+        text: format!("{at_least}{}", unit::with_commas(amount)),
+        label: format!("{noun}{}{rest}", if amount == 1 { "" } else { "s" }),
+        trend: "",
     };
     let work = match execution.commit {
-        Commit::None => figure(read, "row", " read"),
-        Commit::OnePhase => figure(1, "commit phase", ""),
-        Commit::TwoPhase => figure(2, "commit phase", ""),
+        Commit::None => count(read, "row", " read"),
+        Commit::OnePhase => count(1, "commit phase", ""),
+        Commit::TwoPhase => count(2, "commit phase", ""),
     };
-    let all = [
-        figure(asked, "shard", " asked"),
-        figure(execution.round_trips, "round trip", ""),
+    let time = unit::time(cost.cpu_nanos as f64 / 1_000.0);
+    [
+        count(asked, "shard", " asked"),
+        count(execution.round_trips, "round trip", ""),
         work,
-        figure(shipped, "row", " shipped"),
-    ];
-    all.map(|(value, label)| view! { <div><dt>{label}</dt><dd>{value}</dd></div> })
+        count(shipped, "row", " shipped"),
+        Figure { amount: cost.cpu_nanos, text: time, label: "of CPU".into(), trend: "" },
+    ]
+}
+
+fn figure(Figure { text, label, trend, .. }: Figure) -> impl IntoView {
+    view! { <div class=trend><dt>{label}</dt><dd>{text}</dd></div> }
 }

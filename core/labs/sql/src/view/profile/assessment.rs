@@ -146,23 +146,27 @@ pub fn assess(
     }
 
     let (mut gains, mut prices) = (Vec::new(), Vec::new());
-    if let Some(Pair { before, after }) = pair_of(patient)
-        && is_clearly_more(before.cost.cpu_nanos, after.cost.cpu_nanos)
-    {
-        gains.push(format!("It {}.", describe_change(&before.cost, &after.cost)));
+    if let Some(Pair { before, after }) = pair_of(patient) {
+        let sentence = format!("It {}.", describe_change(&before.cost, &after.cost));
+        if is_clearly_more(before.cost.cpu_nanos, after.cost.cpu_nanos) {
+            gains.push(sentence);
+        } else if is_clearly_more(after.cost.cpu_nanos, before.cost.cpu_nanos) {
+            prices.push(sentence);
+        }
     }
     // The scripts that load the tables run once, and say nothing about the design.
     let recurs = |pair: &&Pair<'_>| {
-        pair.before.id == *patient
-            || matches!(pair.before.id, StatementId::Workload(_))
-            || pair.before.execution.result.is_some()
+        matches!(pair.before.id, StatementId::Workload(_)) || pair.before.execution.result.is_some()
     };
-    if let Some(Pair { before, after }) =
-        pairs.iter().filter(recurs).max_by_key(|pair| pair.cpu_percent())
+    let others = pairs.iter().filter(|pair| pair.before.id != *patient).filter(recurs);
+    if let Some(Pair { before, after }) = others.max_by_key(|pair| pair.cpu_percent())
         && is_clearly_more(after.cost.cpu_nanos, before.cost.cpu_nanos)
     {
-        let subject = if before.id == *patient { "It".into() } else { name(&before.id) };
-        prices.push(format!("{subject} {}.", describe_change(&before.cost, &after.cost)));
+        prices.push(format!(
+            "{} {}.",
+            name(&before.id),
+            describe_change(&before.cost, &after.cost)
+        ));
     }
     // Both sums use the counts of one run, since an overloaded run completes fewer requests.
     let workload = pairs.iter().filter(|pair| matches!(pair.before.id, StatementId::Workload(_)));
