@@ -29,6 +29,7 @@ pub(super) fn write(lab: &lab::LabPage<'_, '_>, text: &str) -> Result<(), String
     window.find("[data-role=sql-editor] [data-role=code-editor][data-ready]")?;
     window.run(&format!("{EDITOR}.querySelector('.cm-content').focus()"), &[])?;
     window.key("Control+a")?;
+    window.key("Backspace")?;
     // Each typed key would wait for a frame of the running simulation.
     window.run("document.execCommand('insertText', false, arguments[0])", &[text.into()]).map(drop)
 }

@@ -15,7 +15,7 @@ use shardlab_ui::subscriptions::unsubscribe_on_cleanup;
 /// Resharding has its own client, which leaves the editor's clients free for queries.
 pub(crate) const ADMIN_CLIENT: &str = "admin";
 /// The simulated time that must remain for a SQL statement to finish.
-const STATEMENT_MICROS: u64 = 1_000_000;
+pub(crate) const STATEMENT_MICROS: u64 = 1_000_000;
 /// The simulated time that must remain to show the effect of any other command.
 const COMMAND_MICROS: u64 = 3_000_000;
 

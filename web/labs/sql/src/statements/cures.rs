@@ -53,9 +53,7 @@ pub(super) fn column(state: Statements) -> AnyView {
         })
     };
     let (old_findings, findings) = (findings_of(patient), findings_of(selected.into()));
-    let is_diagnosed = Memo::new(move |_| {
-        selected.read().as_ref().is_some_and(|statement| statement.is_diagnosed)
-    });
+    let verdict = Memo::new(move |_| selected.read().as_ref().map(without_findings));
     let diagnosis = move || {
         let present = findings.get()?;
         let (heading, findings) = match old_findings.get().filter(|_| trials.is_comparing()) {
@@ -65,12 +63,7 @@ pub(super) fn column(state: Statements) -> AnyView {
             Some(_) => ("Why it is still costly", present),
             None => ("Why it is costly", present),
         };
-        let verdict = if is_diagnosed.get() {
-            "Nothing stands out: no scatter, scan, costly join, deep offset, hot key or commit across shards."
-        } else {
-            "There is no diagnosis, because the statement has failed, its tables have changed since, or a shard is down."
-        };
-        let none = findings.is_empty().then(|| view! { <p>{verdict}</p> });
+        let none = findings.is_empty().then(|| view! { <p>{verdict.get()}</p> });
         Some(
             view! { <h3>{heading}</h3>{none}{findings.iter().take(MAX_FINDINGS).map(finding).collect_view()} },
         )
@@ -83,6 +76,16 @@ pub(super) fn column(state: Statements) -> AnyView {
         </section>
     }
     .into_any()
+}
+
+/// The diagnosis of a statement that has no findings.
+fn without_findings(statement: &StatementProfile) -> String {
+    match &statement.execution.message {
+        Some(error) if statement.cost.failure_percent >= 50 => format!("The statement fails: {error}"),
+        _ if statement.is_diagnosed => "Nothing stands out: no scatter, scan, costly join, deep offset, hot key \
+            or commit across shards.".into(),
+        _ => "There is no diagnosis, because its tables have changed since it ran, or a shard is down.".into(),
+    }
 }
 
 fn if_comparing<T: Clone + Send + Sync + 'static>(

@@ -20,7 +20,7 @@ use shardlab_lab_sql::view::statement_view::FORCED_PLAN_CLIENT;
 use shardlab_lab_sql::view::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::lab::OffersWhatIf;
-use shardlab_ui::player::session::{Duration, Edit, Session, WhatIf};
+use shardlab_ui::player::session::{Edit, Session, Time, WhatIf};
 use shardlab_ui::player::{EXECUTION_BUDGET, Player};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::code_editor::{CodeEditor, CodeError, CodeErrors, Language, Position};
@@ -29,7 +29,7 @@ use shardlab_worker::Worker;
 
 use super::trials::OwnTablesJob;
 use super::{SUBJECT_ID, Statements};
-use crate::cluster::{Cluster, submit_sql};
+use crate::cluster::{Cluster, STATEMENT_MICROS, submit_sql};
 use crate::dry_run::{self, Decision, SqlSubmission};
 use crate::highlight;
 
@@ -38,7 +38,6 @@ const CLIENTS: [&str; 3] = ["you", "second", "third"];
 /// Playback pauses this long after a write. Secondary shards apply a commit after the client has
 /// its reply, and their row counts would otherwise lag.
 const SETTLE_MICROS: u64 = 20_000;
-const QUERY_TIME: Duration = Duration::seconds(2);
 const MAX_SHOWN_CHARS: f64 = 600.0;
 const EXAMPLE_TABLES: &str = "\
 create table customers (id int primary key, name text);
@@ -205,11 +204,11 @@ impl Editor {
         let is_confirmed = cost == Cost::Slow && player.read(Session::is_endless);
         let was_live = player.is_live();
         // Every cure repeats the whole run, so a query extends a finite one only as far as it needs.
-        let needed = player.read(Session::seek_target) + QUERY_TIME;
+        let needed = player.read(Session::seek_target).0 + STATEMENT_MICROS;
         if starts_with_keyword(&text, &["select"])
-            && player.read(|session| !session.is_endless() && session.end() < needed)
+            && player.read(|session| !session.is_endless() && session.end().0 < needed)
         {
-            player.apply_edit(&Edit::End(needed));
+            player.apply_edit(&Edit::End(Time((needed + 1).next_multiple_of(STATEMENT_MICROS))));
         }
         submit_sql(player, &client, &text);
         if is_confirmed || (was_fully_simulated && cost != Cost::Unknown) {
