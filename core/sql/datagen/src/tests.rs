@@ -147,7 +147,7 @@ fn keys_copied_from_an_identity_are_joined_instead_of_assumed() {
     let schema = "create table a (id serial primary key); \
         create table b (id int primary key references a); create table c (b_id int references b)";
     let script = fill_script(&mut cluster(schema), /* scale */ 1);
-    assert!(script.batches[2].contains(" join "), "{script:#?}");
+    assert!(script.batches[2].sql.contains(" join "), "{script:#?}");
 }
 
 #[test]
