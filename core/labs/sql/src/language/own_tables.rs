@@ -7,6 +7,7 @@
 
 use super::command::quoted_lines;
 use super::design::INDENT;
+use crate::view::inspect::closeup::identifying_columns;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -138,11 +139,6 @@ fn word(name: &str) -> String {
     name.chars().map(spell).collect()
 }
 
-/// The positions of the primary key, or else of the first column.
-fn key_columns(table: &Table) -> &[usize] {
-    table.indexes.iter().find(|index| index.primary).map_or(&[0], |index| &index.columns)
-}
-
 fn column_name(table: &Table, position: usize) -> String {
     quote_identifier(&table.columns[position].name)
 }
@@ -201,7 +197,8 @@ impl Traffic<'_> {
         let equality = |column: &usize| {
             format!("t.{} = {}", column_name(table, *column), number.value(&batch, *column))
         };
-        let condition = Vec::from_iter(key_columns(table).iter().map(equality)).join(" and ");
+        let condition =
+            Vec::from_iter(identifying_columns(table).iter().map(equality)).join(" and ");
         self.add(name, &format!("{query} where {condition}"), &number);
     }
 

@@ -37,7 +37,7 @@ pub(super) fn index_columns(table: &Table, index: &Index) -> Vec<ColumnLabel> {
 }
 
 /// The positions of the primary key, or else of the first column.
-pub(super) fn identifying_columns(table: &Table) -> &[usize] {
+pub(crate) fn identifying_columns(table: &Table) -> &[usize] {
     table.indexes.iter().find(|index| index.primary).map_or(&[0], |index| &index.columns)
 }
 

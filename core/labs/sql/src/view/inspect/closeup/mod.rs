@@ -24,6 +24,7 @@ pub(crate) use execution::execution;
 pub use execution::{Commit, Execution, ShardWork};
 pub use grid::{ColumnLabel, Grid, GridRow, RowState};
 pub(super) use grid::{MAX_COLUMNS, abbreviate, format_cell};
+pub(crate) use lineage::identifying_columns;
 pub use merge::MergeStep;
 pub use palette::person_color;
 pub use preview::{preview, preview_moments};
