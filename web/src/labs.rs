@@ -21,9 +21,14 @@ struct LoadedLab {
 }
 
 /// Defines a [`LabEntry`] for the engine's module `shardlab::labs::$engine` and the crate of its
-/// views. Labs with the same `$part` are downloaded together.
+/// views. Labs with the same `$part` are downloaded together. `$pictures` is a further part, whose
+/// views replace the first ones once it has loaded.
 macro_rules! lab {
     ($entry:ident, $name:literal, engine: $engine:ident, views: $views:ident, part: $part:ident) => {
+        lab!($entry, $name, engine: $engine, views: $views, part: $part, pictures: None);
+    };
+    ($entry:ident, $name:literal, engine: $engine:ident, views: $views:ident, part: $part:ident,
+     pictures: $pictures:expr) => {
         static $entry: LabEntry = {
             static CODE: Part<LoadedLab> = part!(
                 CODE: LoadedLab,
@@ -31,12 +36,17 @@ macro_rules! lab {
                 $name,
                 LoadedLab { simulation: &shardlab::labs::$engine::LAB, views: &$views::UI }
             );
+            static PICTURES: Option<&Part<LoadedLab>> = $pictures;
             LabEntry {
                 registration: Registration::deferred::<shardlab::labs::$engine::Process>(|| {
                     Some(CODE.contents.get()?.simulation)
                 }),
                 download: CODE.download,
-                views: || Some(CODE.contents.get()?.views),
+                pictures: if let Some(part) = PICTURES { Some(part.download) } else { None },
+                views: || {
+                    let with_pictures = PICTURES.and_then(|part| part.contents.get());
+                    Some(with_pictures.or(CODE.contents.get())?.views)
+                },
                 starter_declaration: $views::STARTER_DECLARATION,
             }
         };
@@ -52,10 +62,19 @@ lab!(RAFT, "the Raft lab", engine: raft, views: shardlab_ui_raft, part: raft);
 lab!(IDS, "the ID generator lab", engine: ids, views: shardlab_ui_ids, part: placement);
 lab!(TRANSACTIONS, "the isolation lab", engine: transactions, views: shardlab_ui_transactions, part: transactions);
 lab!(STORAGE, "the storage engine lab", engine: storage, views: shardlab_ui_storage, part: transactions);
-lab!(SQL, "the SQL engine", engine: sql, views: shardlab_ui_sql, part: sql);
+lab!(SQL, "the SQL engine", engine: sql, views: shardlab_ui_sql, part: sql, pictures: Some(&SQL_PICTURES));
 lab!(SHARDS, "the sharded store lab", engine: shards, views: shardlab_ui_shards, part: replication);
 lab!(COMMIT, "the atomic commit lab", engine: commit, views: shardlab_ui_commit, part: transactions);
 lab!(PROGRAM, "the program lab", engine: program, views: shardlab_ui_program, part: program);
+
+/// The SQL lab again, now with its pictures. Because this part reaches all code of the part `sql`,
+/// the splitter leaves that code in the same few files instead of cutting each of them in two.
+static SQL_PICTURES: Part<LoadedLab> = part!(
+    SQL_PICTURES: LoadedLab,
+    sql_pictures,
+    "the pictures of SQL",
+    LoadedLab { simulation: &shardlab::labs::sql::LAB, views: &shardlab_ui_sql::UI_WITH_PICTURES }
+);
 
 /// All labs. Their drawing layers and panels appear in the order of `entries`.
 pub static LABS: Labs = Labs {
@@ -113,8 +132,9 @@ page!(ADVISOR_PAGE, "the advisor", view: shardlab_advisor_page::page, part: advi
 /// If a download fails.
 #[wasm_bindgen(js_name = loadLabs)]
 pub async fn load_labs() -> Result<(), JsError> {
-    for lab in LABS.entries {
-        lab.download.run().await.map_err(|reason| JsError::new(&reason))?;
+    for download in LABS.entries.iter().flat_map(|lab| [Some(lab.download), lab.pictures]).flatten()
+    {
+        download.run().await.map_err(|reason| JsError::new(&reason))?;
     }
     // QuickJS is a separate download. Installing its provider lets the error of a `program`
     // statement say that QuickJS is missing, and how to load it.

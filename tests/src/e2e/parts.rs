@@ -34,7 +34,7 @@ pub(super) fn link_loads_only_its_lab(ctx: &mut TestContext<'_>) -> Result<(), S
         return Ok(());
     }
     let ring_link = format!("#{}", encode_link(RING_SCENARIO));
-    let cases: [(&str, &str, &[&str]); 7] = [
+    let cases: [(&str, &str, &[&str]); 8] = [
         (RAFT_EXAMPLE, RAFT_PICTURE, &["raft"]),
         (&ring_link, "#stage [data-node]", &["ring"]),
         ("#gallery=sql-joins", "#stage .sheet", &["sql"]),
@@ -42,6 +42,7 @@ pub(super) fn link_loads_only_its_lab(ctx: &mut TestContext<'_>) -> Result<(), S
         ("#advisor", ".advisor", &["advisor_page"]),
         ("#learn", "#learn-heading", &["course"]),
         ("#learn/lessons/leader-election", ".story", &["course", "raft"]),
+        ("#learn/lessons/what-is-a-shard", ".story", &["course", "sql", "sql_pictures"]),
     ];
     for (link, landmark, expected) in cases {
         ctx.open(link)?;

@@ -31,7 +31,9 @@ pub struct LabEntry {
     pub registration: Registration,
     /// Fetches the lab's simulation and views.
     pub download: Download,
-    /// `None` until the download has completed.
+    /// Fetches the lab's close-up and load picture, if they are large enough to load separately.
+    pub pictures: Option<Download>,
+    /// `None` until `download` has completed.
     pub views: fn() -> Option<&'static LabUi>,
     /// A line that declares a cluster of this lab, offered when the scenario has none.
     pub starter_declaration: &'static str,
@@ -79,9 +81,18 @@ impl Labs {
     /// A download without which the scenario `text` cannot run, if one is still missing.
     #[must_use]
     pub fn missing_download(&self, text: &str) -> Option<Download> {
+        self.required_by(text).find_map(LabEntry::missing_download)
+    }
+
+    /// A download without which the scenario `text` has no close-up, if one is still missing.
+    #[must_use]
+    pub fn missing_pictures(&self, text: &str) -> Option<Download> {
+        self.required_by(text).find_map(|entry| entry.pictures?.if_missing())
+    }
+
+    fn required_by(&self, text: &str) -> impl Iterator<Item = &'static LabEntry> {
         let required = required_labs(self.simulation_registry, text);
-        let entries = self.entries.iter().filter(|entry| required.contains(&&entry.registration));
-        entries.copied().find_map(LabEntry::missing_download)
+        self.entries.iter().copied().filter(move |entry| required.contains(&&entry.registration))
     }
 
     /// Downloads whatever the scenario `text` still needs.

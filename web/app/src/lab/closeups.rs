@@ -1,11 +1,15 @@
 //! Shows the [close-up](shardlab_ui::closeup) or the load picture of each cluster, side by side,
 //! and the statements view, which covers all clusters at once.
 
+use std::convert::identity;
+
 use leptos::prelude::*;
 use serde::Serialize;
 use shardlab_ui::lab::{LabUi, Labs};
 use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
+
+use crate::panels::download::after_downloads;
 
 /// More close-ups would be too narrow to read.
 const MAX_CLOSEUPS: usize = 2;
@@ -27,7 +31,9 @@ struct Subject {
 
 fn subjects(labs: &Labs, session: &Session, picture_of: PictureOf) -> Vec<Subject> {
     let mut subjects = Vec::new();
-    for (lab, lab_ui) in labs.views().enumerate().filter(|(_, ui)| picture_of(ui).is_some()) {
+    let has_picture =
+        |lab: usize, ui| picture_of(ui).is_some() || labs.entries[lab].pictures.is_some();
+    for (lab, lab_ui) in labs.views().enumerate().filter(|(lab, ui)| has_picture(*lab, ui)) {
         for cluster in (lab_ui.clusters)(session) {
             let name = session.scenario().clusters[cluster].name.clone();
             subjects.push(Subject { lab, cluster, name });
@@ -79,8 +85,11 @@ fn frames(
 ) -> AnyView {
     let subjects = player.watch_text(move |session| subjects(player.labs, session, picture_of));
     let frame = move |Subject { lab, cluster, name }: Subject| {
-        let picture =
-            picture_of(player.labs.view(lab)).map(|draw| untrack(|| draw(player, cluster)));
+        let picture = after_downloads(
+            move || player.labs.entries[lab].pictures?.if_missing(),
+            identity,
+            move || picture_of(player.labs.view(lab)).map(|draw| draw(player, cluster)).into_any(),
+        );
         view! {
             <div class="closeup-frame">
                 <h3 hidden=move || subjects.read().len() == 1>{name}</h3>

@@ -57,8 +57,6 @@ pub const UI: LabUi = LabUi {
         let cluster = cluster::Cluster::new(player, index);
         view! { <topology::Topology cluster /> }.into_any()
     }),
-    closeup: Some(diagram::picture),
-    load_picture: Some(load::picture),
     halted_view: Some(|player| view! { <Halted player /> }.into_any()),
     compares_designs: true,
     statements: Some(StatementsView {
@@ -76,6 +74,10 @@ pub const UI: LabUi = LabUi {
     setup_end: shardlab_lab_sql::view::setup::end,
     ..LabUi::DEFAULT
 };
+
+/// [`UI`] and the lessons' pictures, which only the pages that show them download.
+pub const UI_WITH_PICTURES: LabUi =
+    LabUi { closeup: Some(diagram::picture), load_picture: Some(load::picture), ..UI };
 
 #[component]
 fn ClusterPanel(player: Player, index: usize, is_thumbnail: bool) -> impl IntoView {

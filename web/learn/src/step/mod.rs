@@ -43,8 +43,10 @@ pub(crate) fn page(step: Step, beat_number: usize) -> AnyView {
         if step.section().title == RECAP_TITLE { step.siblings().collect() } else { vec![step] };
     let scenarios = Vec::from_iter(steps.iter().flat_map(|step| step.section().scenarios()));
     let labs = use_labs();
+    let missing =
+        move |scenario: &str| labs.missing_download(scenario).or(labs.missing_pictures(scenario));
     after_downloads(
-        move || scenarios.iter().find_map(|scenario| labs.missing_download(scenario)),
+        move || scenarios.iter().find_map(|scenario| missing(scenario)),
         waiting,
         move || loaded_page(step, beat_number),
     )
