@@ -22,7 +22,7 @@ use wasm_split_cli_support::{Options, transform};
 use xtask::shell::{self, command, root, run, target_dir};
 
 /// Shared files below this size go into the pack.
-const MAX_PACKED_BYTES: usize = 16_000;
+const MAX_PACKED_BYTES: usize = 21_000;
 /// `static/parts.js` has this name too.
 const PACK: &str = "pack.wasm";
 
