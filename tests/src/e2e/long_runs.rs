@@ -31,18 +31,8 @@ end      never
 ";
 
 /// The presets with which the playgrounds of the labs start.
-const PLAYGROUNDS: [&str; 10] = [
-    "commit",
-    "ids",
-    "placement",
-    "quorum",
-    "raft",
-    "ring",
-    "shards",
-    "sql",
-    "storage",
-    "transactions",
-];
+const PLAYGROUNDS: [&str; 9] =
+    ["commit", "ids", "quorum", "raft", "ring", "shards", "sql", "storage", "transactions"];
 
 const MAX_MEGABYTES_BEYOND_TABLES: f64 = 300.0;
 const MAX_GROWTH_PERCENT: f64 = 10.0;

@@ -58,7 +58,7 @@ pub fn of(scenario: &Scenario) -> Option<&'static Preset> {
 /// The preset that the start page runs.
 pub const START_PAGE: &Preset = &SYSTEMS[0];
 
-/// One preset per lab.
+/// One preset per question. The hash ring answers that of the placement lab too.
 pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "sql",
@@ -84,9 +84,9 @@ pub const SYSTEMS: &[Preset] = &[
     Preset {
         id: "ring",
         name: "Hash ring",
-        question: Some("What moves when a machine joins?"),
-        models: "Keys that move as nodes join, leave and crash, under a choice of placement \
-            strategies.",
+        question: Some("Where do keys go, and which ones move?"),
+        models: "How evenly each of nine strategies spreads keys, and what moves as machines join \
+            and crash.",
         omits: "Consensus, quorum reads and a replicated controller.",
         hardware: "3 replicas on small machines",
         challenges: challenges::partitioning::RING,
@@ -147,17 +147,6 @@ pub const SYSTEMS: &[Preset] = &[
         hardware: "One machine with a small memtable",
         challenges: challenges::storage::STORAGE,
         statements: include_str!("../presets/storage.lab"),
-    },
-    Preset {
-        id: "placement",
-        name: "Key placement",
-        question: Some("How evenly do keys spread?"),
-        models: "Where a strategy puts each key, how evenly, and how many keys a new node \
-            takes.",
-        omits: "Messages, replicas and the time that a move takes.",
-        hardware: "Which machine owns each key",
-        challenges: challenges::partitioning::PLACEMENT,
-        statements: include_str!("../presets/placement.lab"),
     },
     Preset {
         id: "ids",

@@ -1,5 +1,4 @@
-//! The challenges of the playgrounds that spread keys over machines: the hash ring, Redis Cluster
-//! and key placement.
+//! The challenges of the playgrounds that spread keys over machines: the hash ring and Redis Cluster.
 
 use shardlab_base::Role;
 use shardlab_runtime::lab::MemberStatus;
@@ -8,14 +7,12 @@ use shardlab_runtime::session::probe::Sample;
 
 use super::Condition::{AtLeast, AtMost, Grows, GrowsAtMost};
 use super::Quantity::{Completed, Custom, MachinesDown, Metric};
-use super::goal::{machines, metric};
+use super::goal::machines;
 use super::{Challenge, Phase, at, new_machines};
 
 const CALM_TRAFFIC: &str = "change-traffic web: 50/s, no hot-key";
 /// A machine with this many waiting messages counts as overloaded.
 const OVERLOADED_QUEUE_LEN: u32 = 10;
-/// A placement has no simulated machines to list, so the names `n1` up to this one are tried.
-const MAX_MACHINE_NUMBER: u32 = 24;
 
 pub(crate) const RING: &[Challenge] = &[ADD_MACHINE, REBUILD_REPLICAS, LOSE_ALL_REPLICAS];
 pub(crate) const REDIS: &[Challenge] = &[ADD_MACHINE, LOSE_SLOTS, OVERLOAD_ONE_MACHINE];
@@ -123,49 +120,6 @@ const OVERLOAD_ONE_MACHINE: Challenge = Challenge {
     cure_len: 0,
 };
 
-pub(crate) const PLACEMENT: &[Challenge] = &[
-    Challenge {
-        title: "Grow, but move few keys",
-        hint: "Press Add machine. Under 40 % of the keys may move, which hash modulo N cannot do.",
-        goal: &[Phase {
-            awaits: "a new machine",
-            seconds: 0,
-            conditions: &[Grows(Custom(owner_count), 1.0), GrowsAtMost(Metric("moved"), 0.4)],
-        }],
-        demonstration: |session| vec![at(0, &join(session))],
-        cure_len: 0,
-    },
-    Challenge {
-        title: "Put 40 % on one machine",
-        hint: "Press Change weight, and double the weight of the fullest machine.",
-        goal: &[Phase {
-            awaits: "a share of 40 %",
-            seconds: 0,
-            conditions: &[AtLeast(Custom(largest_share), 0.4)],
-        }],
-        demonstration: |session| {
-            let owners = owner_names(session);
-            let name = owners.first().map_or("n1", String::as_str);
-            vec![at(0, &format!("weight {name} {}", owners.len().max(4)))]
-        },
-        cure_len: 0,
-    },
-    Challenge {
-        title: "Hand over a machine's keys",
-        hint: "Press Remove machine, and see who inherits its keys.",
-        goal: &[Phase {
-            awaits: "a machine to leave",
-            seconds: 0,
-            conditions: &[GrowsAtMost(Custom(owner_count), -1.0), Grows(Metric("moved-keys"), 1.0)],
-        }],
-        demonstration: |session| {
-            let owners = owner_names(session);
-            vec![at(0, &format!("leave {}", owners.last().map_or("n1", String::as_str)))]
-        },
-        cure_len: 0,
-    },
-];
-
 fn join(session: &Session) -> String {
     format!("join {}", new_machines(session, 1))
 }
@@ -186,27 +140,4 @@ fn overloaded_count(sample: &Sample<'_>) -> f64 {
         |node: &_| sample.source.nodes.get(*node).is_some_and(|entry| entry.role == Role::Storage);
     let loads = machines(sample).filter(is_storage).filter_map(|node| world.cpu_load(node));
     loads.filter(|load| load.queue_len >= OVERLOADED_QUEUE_LEN).count() as f64
-}
-
-fn machine_names() -> impl Iterator<Item = String> {
-    (1..=MAX_MACHINE_NUMBER).map(|number| format!("n{number}"))
-}
-
-/// The share of each machine to which the placement assigns keys.
-fn shares(sample: &Sample<'_>) -> Vec<f64> {
-    let shares = machine_names().map(|name| metric(sample, "share", Some(&name)));
-    shares.filter(|share| *share > 0.0).collect()
-}
-
-fn owner_names(session: &Session) -> Vec<String> {
-    let share = |name: &str| session.metric("share", Some(name));
-    machine_names().filter(|name| share(name).is_some_and(|share| share.millionths > 0)).collect()
-}
-
-fn owner_count(sample: &Sample<'_>) -> f64 {
-    shares(sample).len() as f64
-}
-
-fn largest_share(sample: &Sample<'_>) -> f64 {
-    shares(sample).into_iter().fold(0.0, f64::max)
 }

@@ -33,8 +33,7 @@ fn featured(kind: Kind) -> &'static [&'static str] {
     match kind {
         Kind::Quorum => &["Read quorum (R)", "Write quorum (W)"],
         Kind::Raft => &["Reads"],
-        Kind::Ring => &["Strategy"],
-        Kind::Placement => &["Strategy", "Virtual nodes"],
+        Kind::Ring | Kind::Placement => &["Strategy", "Virtual nodes"],
         Kind::Transactions => &["Isolation"],
         Kind::Commit => &["Protocol"],
         Kind::Storage => &["Reads", "Engine"],

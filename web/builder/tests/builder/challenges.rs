@@ -90,7 +90,7 @@ macro_rules! check_presets {
 }
 
 check_presets! {
-    sql shards ring quorum raft transactions commit storage placement ids
+    sql shards ring quorum raft transactions commit storage ids
     cassandra dynamodb mongodb postgresql citus vitess redis etcd tikv
 }
 

@@ -56,8 +56,8 @@ fn variants(text: &str) -> Vec<Result<String, String>> {
 
 /// The labs that have no preset. A preset is edited through the form, which
 /// has no controls for a program's code or for the load that its clients' code makes. The playground
-/// links to an example of that lab instead.
-const LABS_WITHOUT_PRESET: [&str; 1] = ["program"];
+/// links to an example of that lab instead. The hash ring's preset has the placement strategies.
+const LABS_WITHOUT_PRESET: [&str; 2] = ["program", "placement"];
 
 #[test]
 fn every_lab_has_a_preset() {
