@@ -10,7 +10,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
-use shardlab_base::{Duration, Time};
+use shardlab_base::Duration;
 use shardlab_sharding::configuration::ShardId;
 use shardlab_sql::distributed_planner::{ExplainNode as Plan, JoinStrategy};
 use shardlab_sql::parse::statement::Statement;
@@ -48,7 +48,6 @@ impl CompletionStatus {
 pub struct StatementView {
     /// Sequence number of the completion event.
     pub seq: u32,
-    pub completed_at: Time,
     pub client: String,
     pub text: String,
     pub status: CompletionStatus,
@@ -64,7 +63,6 @@ pub struct StatementView {
     pub shards: Vec<ShardCostView>,
     /// Rows sent between the gateway and the shards, in both directions.
     pub transferred_rows: u64,
-    pub transferred_bytes: u64,
 }
 
 /// A column of a statement's result.
@@ -101,8 +99,6 @@ pub struct ShardCostView {
     pub cost: Option<CostEntry>,
     pub is_slowest: bool,
     pub timed_out: bool,
-    /// Whether the second replica answered first; `None` if the read was not hedged.
-    pub hedge_won: Option<bool>,
 }
 
 /// Appends a line for each operator of `plan`, parents first.
@@ -149,14 +145,13 @@ fn shard_cost_views(outcome: &StatementOutcome) -> Vec<ShardCostView> {
         | StatementResult::TimedOut(peers)
         | StatementResult::Unknown(peers) => peers,
     };
-    let (cost, hedges) = (&outcome.cost, &outcome.hedge_stats.hedges);
+    let cost = &outcome.cost;
     let slowest = cost.slowest().map(|entry| entry.index);
     let shard_view = |index: u32| ShardCostView {
         name: format!("s{index}"),
         cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
         is_slowest: slowest == Some(index),
         timed_out: unresponsive.contains(&Peer::Shard(ShardId(index as u16))),
-        hedge_won: hedges.iter().rfind(|hedge| hedge.shard == index).map(|hedge| hedge.won),
     };
     (0..cost.shard_count).map(shard_view).collect()
 }
@@ -176,7 +171,6 @@ impl StatementView {
         }
         Self {
             seq: completed.seq,
-            completed_at: completed.at,
             client: String::from(&*outcome.client),
             text: String::from(&*outcome.text),
             status: CompletionStatus::from_result(&outcome.result),
@@ -188,7 +182,6 @@ impl StatementView {
             plan,
             shards: shard_cost_views(outcome),
             transferred_rows: cost.sum(|entry| entry.rows),
-            transferred_bytes: cost.sum(|entry| entry.bytes),
         }
     }
 }
