@@ -6,6 +6,7 @@ use shardlab::labs::{commit, quorum, raft, shards, sql, transactions};
 use shardlab::scenario::evidence::{Claim, Scope, Target};
 use shardlab::scenario::{MetricName, parse, print};
 use shardlab::session::{MetricView, Session};
+use shardlab_builder::lead_chart;
 use shardlab_testkit::run_headless;
 
 /// The ways in which the evidence of a finished run points at nothing. Moves the playhead.
@@ -14,6 +15,9 @@ pub(crate) fn flaws(session: &mut Session) -> Vec<String> {
     let mut flaws = Vec::new();
     if spec.claims.is_empty() {
         flaws.push("no result is named".to_owned());
+    }
+    if spec.view.as_deref() == Some("results") && lead_chart::of(session.scenario()).is_none() {
+        flaws.push("no chart of the Results view plots the first claim".to_owned());
     }
     let unmeasured = spec.claims.iter().filter(|claim| match claim {
         Claim::Metric { metric, scope, .. } => !is_measured(session, metric, scope),
@@ -111,7 +115,7 @@ fn evidence_survives_printing_and_leaves_the_trace_alone() {
 fn each_kind_of_flaw_is_noticed() {
     let options = "\"Reads\" read-p50, verdict durable, at 2s, node n9, entry n1@99, shard 0, \
                    row x, transfer 1.1, statement ann, \"Late\" terms at 2s, \
-                   \"Unvaried\" terms with 5, \"Crash\" event crashes";
+                   \"Unvaried\" terms with 5, \"Crash\" event crashes, view results";
     for option in options.split(", ") {
         let text = format!("{RAFT}evidence verdict agreement, {option}\n");
         assert_eq!(flaws(&mut run_headless(LABS, &text)).len(), 1, "{option}");

@@ -16,7 +16,7 @@
 //! section, and `presets` holds the scenarios from which a user starts. `live` shows and changes
 //! the settings in force at the playhead, and `hot_key` adds a text field to one control. `quick`
 //! selects the few settings that stay beside the stage, and `what_if` applies a change to the
-//! second run of a comparison.
+//! second run of a comparison. `lead_chart` chooses the chart that plots a scenario's claim.
 
 pub mod action_sentence;
 pub mod challenges;
@@ -28,6 +28,7 @@ pub mod faults;
 mod field;
 mod form;
 mod hot_key;
+pub mod lead_chart;
 pub mod live;
 pub mod matrix;
 pub mod parts;

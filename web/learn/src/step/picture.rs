@@ -145,7 +145,7 @@ pub(crate) fn drawing(player: Player) -> AnyView {
         <Show when=move || mode.get() == StageMode::Load><LoadPictures player /></Show>
         <Show when=move || mode.get() == StageMode::Messages><SpaceTime player /></Show>
         <Show when=move || mode.get() == StageMode::History><HistoryView player /></Show>
-        <Show when=move || mode.get() == StageMode::Results><Results player variance /></Show>
+        <Show when=move || mode.get() == StageMode::Results><Results player variance shows_all=true /></Show>
         <HaltNotice player />
     }
     .into_any()

@@ -34,7 +34,6 @@ struct RunStatus {
     /// Whether there is no end to wait for, because the run is complete or endless.
     is_ready: Memo<bool>,
     claims: Memo<Option<String>>,
-    /// Whether the evidence measures part of a cluster, as `commits(one.peak)` does.
     has_narrow_claims: Memo<bool>,
 }
 
@@ -63,7 +62,8 @@ impl RunStatus {
     }
 }
 
-fn has_narrow_claims(session: &Session) -> bool {
+/// Whether the evidence measures part of a cluster, as `commits(one.peak)` does.
+pub(super) fn has_narrow_claims(session: &Session) -> bool {
     claimed_metrics(session.scenario())
         .any(|metric| metric.subject.as_deref().is_some_and(|subject| subject.contains('.')))
 }

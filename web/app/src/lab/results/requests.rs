@@ -9,6 +9,7 @@ use leptos::prelude::*;
 use super::model::RunResults;
 use super::stats::completed_count;
 use crate::lab::comparison::expectation_bands;
+use shardlab_builder::lead_chart::{LeadChart, Quantile};
 use shardlab_layout::chart::{AxisSpec, ExpectedBand, Plot, PlotPoint, PlotSeries};
 use shardlab_layout::summary::MIN_QUANTILE_SAMPLES;
 use shardlab_ui::player::Player;
@@ -17,7 +18,7 @@ use shardlab_ui::views::chart::Chart;
 
 /// The labels of the quantiles in `LatencyView::percentiles`.
 const QUANTILES: [&str; 3] = ["p50", "p99", "p99.9"];
-const P99_INDEX: usize = 1;
+const P99_INDEX: usize = Quantile::P99 as usize;
 /// The latency axis is logarithmic when max/min exceeds this ratio.
 const LOG_SCALE_RATIO: f64 = 30.0;
 const MICROS_PER_SECOND: f64 = 1e6;
@@ -40,7 +41,7 @@ pub struct RequestPlots {
 }
 
 impl RequestPlots {
-    pub(super) fn watch(results: RunResults) -> Self {
+    pub(super) fn watch(results: RunResults, lead: Option<LeadChart>) -> Self {
         let RunResults { player, revision, cluster_names, latencies: clusters, .. } = results;
         // The start and end of each fault. One that has not healed lasts until the frontier.
         let faults = Memo::new(move |_| {
@@ -53,7 +54,10 @@ impl RequestPlots {
                 session.fault_intervals().iter().map(span).collect::<Vec<_>>()
             })
         });
-        let quantile = RwSignal::new(P99_INDEX);
+        let quantile = RwSignal::new(match lead {
+            Some(LeadChart::Latency(claimed)) => claimed as usize,
+            _ => P99_INDEX,
+        });
         let has_multiple_series = Memo::new(move |_| clusters.with(Vec::len) > 1);
         let bands_for = move |metric: &str, scale: f64| {
             cluster_names.with(|names| expectation_bands(player, names, metric, scale))

@@ -7,6 +7,7 @@ use shardlab_runtime::session::history::LINEARIZABLE;
 use std::time::Duration;
 
 use leptos::prelude::*;
+use shardlab_builder::lead_chart;
 use shardlab_runtime::scenario::evidence::{Claim, EvidenceSpec, Target};
 use shardlab_ui::player::session::{Outcome, Session, Time, Verdict};
 use shardlab_ui::player::{Player, StageMode};
@@ -43,6 +44,8 @@ pub(super) fn frame(session: &Session, default_view: StageMode) -> Option<Frame>
     let at = moment.unwrap_or(Time::NEVER).min(session.end());
     let mut targets = spec.targets.clone();
     targets.extend(event.map(|event| Target::Node(event.node_name)));
+    // The charts cover the whole run, and so cannot show an earlier moment.
+    let has_chart = at == session.end() && lead_chart::of(session.scenario()).is_some();
     let view = match spec.view.as_deref().and_then(StageMode::decode) {
         Some(view) => view,
         None if is_history => StageMode::History,
@@ -50,8 +53,7 @@ pub(super) fn frame(session: &Session, default_view: StageMode) -> Option<Frame>
             StageMode::Statements
         }
         None if !targets.is_empty() => StageMode::Nodes,
-        // The results are those of the whole run.
-        None if default_view == StageMode::Results && at < session.end() => StageMode::Nodes,
+        None if default_view == StageMode::Results && !has_chart => StageMode::Nodes,
         None => default_view,
     };
     Some(Frame { at, view, targets })
