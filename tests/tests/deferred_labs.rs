@@ -118,6 +118,7 @@ fn a_lab_that_is_not_loaded_is_an_error() {
 fn only_scenarios_with_a_sql_cluster_require_that_lab() {
     for text in published_scenarios() {
         let is_required = required_labs(LABS, &text).contains(&&labs::sql::LAB);
-        assert_eq!(is_required, text.lines().any(|line| line.starts_with("sql")), "{text}");
+        let declares = |line: &str| line.starts_with("sql") || line.starts_with("what-if  sql");
+        assert_eq!(is_required, text.lines().any(declares), "{text}");
     }
 }

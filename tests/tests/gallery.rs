@@ -14,7 +14,8 @@ use harness::quickjs;
 use shardlab::LABS;
 use shardlab::base::Time;
 use shardlab::scenario;
-use shardlab::session::{Session, decode_link, encode_link, with_seed};
+use shardlab::session::comparison::{Comparison, Effect};
+use shardlab::session::{Session, WhatIf, decode_link, encode_link, with_seed};
 use shardlab_testkit::files::ScenarioFile;
 use shardlab_testkit::{assert_holds, bugs, events, files, run_headless, scale};
 
@@ -57,9 +58,24 @@ fn check_lab(lab: &str) {
         assert_holds(&session);
         assert_described(name, &session);
         assert_eq!(crate::evidence::flaws(&mut session), [""; 0], "the evidence of {name}");
+        if let Some(what_if) = WhatIf::read(LABS, text) {
+            check_what_if(name, &what_if, &session);
+        }
         format!("{name:<32} {:016x} {:>8} events\n", session.trace_hash(), session.event_count())
     });
     insta::assert_snapshot!(format!("{lab}_traces"), rows.concat());
+}
+
+/// The earlier run meets its expectations too, and the sentence states a difference in a claim.
+fn check_what_if(name: &str, what_if: &WhatIf, changed: &Session) {
+    let earlier = run_headless(LABS, &what_if.before);
+    assert_holds(&earlier);
+    let trial = [earlier.run_summary(), changed.run_summary()];
+    let Comparison { sentence, fairness, caveats, figures, .. } =
+        Comparison::new(LABS, what_if, &[trial]).expect(name);
+    assert_eq!(figures[0].effect, Effect::Different, "{name}: {sentence}");
+    assert!(!fairness.contains("differs"), "{name}: {fairness}");
+    assert_eq!(caveats, [""; 0], "{name}");
 }
 
 /// Events and metrics have display text, and verdicts have consistent reasons. A quick test run
@@ -116,8 +132,11 @@ fn design_headlines_hold_on_ten_seeds() {
     let names: BTreeSet<_> = lines.flat_map(str::split_whitespace).collect();
     let designs =
         gallery().into_iter().filter(|ScenarioFile { name, .. }| names.contains(name.as_str()));
-    let runs = designs
-        .flat_map(|ScenarioFile { text, .. }| (1..=10).map(move |seed| with_seed(&text, seed)));
+    let sides = designs.flat_map(|ScenarioFile { text, .. }| match WhatIf::read(LABS, &text) {
+        Some(WhatIf { before, changed, .. }) => vec![before, changed],
+        None => vec![text],
+    });
+    let runs = sides.flat_map(|text| (1..=10).map(move |seed| with_seed(&text, seed)));
     let runs: Vec<_> = runs.step_by(scale::step(97, 1)).collect();
     assert!(!runs.is_empty());
     scale::par_map(&runs, |text| assert_holds(&run_headless(LABS, text)));

@@ -55,8 +55,16 @@ pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Resul
     })?;
 
     let lab = open_at_end(ctx, "sql/sql-geo-oracle")?;
-    lab.wait_for_text(".claims", "5.12 ms")?;
-    lab.wait_for_text("[data-role=scorecard] [data-evidence]", "104 ms")?;
+    lab.wait_for_text(".claims", "5.25 ms")?;
+    lab.wait_for_text(".claim-earlier", "104 ms")?;
+    lab.wait_for_text("[data-role=what-if-sentence]", "“Median statement” falls")?;
+    lab.ctx.window.find(".strip .earlier")?;
+
+    // The claim is about the median, so the first chart does not show the usual p99.
+    let lab = open_at_end(ctx, "transactions/txn-replicas-price")?;
+    lab.wait_for_text(".results figure.chart h3", "Latency, p50")?;
+    lab.ctx.window.click("[data-role=all-charts]")?;
+    lab.ctx.window.find(".results [data-role=bars]")?;
     accessibility::audit_both_themes(lab.ctx)
 }
 

@@ -131,6 +131,14 @@ fn is_nemesis(statement: &str) -> bool {
     statement.split_whitespace().next() == Some("nemesis")
 }
 
+/// Whether the statement only checks or narrates the run. An example has its own for each side,
+/// and they are no part of the change.
+fn is_observation(statement: &str) -> bool {
+    let mut words =
+        statement.split_whitespace().take_while(|word| !word.starts_with('"')).peekable();
+    matches!(words.peek(), Some(&("expect" | "evidence"))) || words.any(|word| word == "caption")
+}
+
 /// Whether the statement begins with a timing clause.
 fn is_timed(statement: &str) -> bool {
     matches!(statement.split_whitespace().next(), Some("at" | "after" | "every" | "when"))
@@ -308,6 +316,8 @@ impl WhatIf {
                 hunk.added.iter().filter(|line| !line.is_commentary).map(|line| line.source),
             );
         }
+        removed.retain(|source| !is_observation(source));
+        added.retain(|source| !is_observation(source));
         (removed.len() + added.len() > 0).then(|| wording::change(removed, added))
     }
 
@@ -341,7 +351,8 @@ impl WhatIf {
     pub(crate) fn repeats_all_actions(&self, labs: Registry) -> bool {
         let texts = self.with_written_faults(labs);
         let [earlier, changed] = texts.each_ref().map(|text| {
-            Vec::from_iter(statements(text).into_iter().filter(|source| is_timed(source)))
+            let is_action = |source: &&str| is_timed(source) && !is_observation(source);
+            Vec::from_iter(statements(text).into_iter().filter(is_action))
         });
         !earlier.is_empty() && earlier == changed
     }

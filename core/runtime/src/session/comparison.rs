@@ -8,12 +8,15 @@
 //! For example, a p99 of 80 ms before and 50 ms after the change is clear in one trial. If ten seeds
 //! give 45 to 90 ms before and 40 to 70 ms after, there is no clear difference after all.
 //!
+//! The usual figures may miss the point of a scenario, such as the stale values in a cache. If it
+//! names its own results in `evidence` lines, those *claims* are figures too, and lead the sentence.
+//!
 //! Invariant: both runs are measured over the same period, which begins once both have warmed up.
 
 mod measure;
 mod summary;
 
-pub use summary::{ClusterSummary, RunSummary};
+pub use summary::{ClaimedValue, ClusterSummary, RunSummary};
 
 use self::measure::{COMPLETED, FAILED, MEASURES, Measure, Noise, Source};
 use crate::lab::Registry;
@@ -23,7 +26,7 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use serde::Serialize;
 use shardlab_base::Time;
-use shardlab_base::number::Number;
+use shardlab_base::number::{DisplayUnit, Number};
 
 /// This many trials measure the noise well enough to replace the rules of thumb.
 pub const SEED_COUNT: usize = 10;
@@ -56,6 +59,9 @@ pub struct Figure {
     pub effect: Effect,
     #[serde(skip)]
     is_plural: bool,
+    /// The metric of the scenario language that measures the same, such as `p99`.
+    #[serde(skip)]
+    metric: String,
 }
 
 /// The values of a quantity in all trials.
@@ -71,6 +77,8 @@ pub struct Spread {
 pub enum Effect {
     Better,
     Worse,
+    /// A clear difference in a claim, of which only the scenario's author knows the better direction.
+    Different,
     Unclear,
 }
 
@@ -84,6 +92,7 @@ impl Effect {
         match self {
             Self::Better => "better",
             Self::Worse => "worse",
+            Self::Different => "different",
             Self::Unclear => "no clear difference",
         }
     }
@@ -103,6 +112,14 @@ impl Spread {
     }
 }
 
+/// Whether two spreads differ by more than chance. `noise` is the rule of thumb for too few trials.
+fn is_clear([before, changed]: [Spread; 2], noise: Noise, trial_count: usize) -> bool {
+    let is_apart = before.max.millionths < changed.min.millionths
+        || changed.max.millionths < before.min.millionths;
+    let noise = if trial_count >= SEED_COUNT { Noise::Percent(2) } else { noise };
+    is_apart && noise.is_exceeded([before.median, changed.median])
+}
+
 /// A part of the sentence.
 struct Clause {
     text: String,
@@ -117,17 +134,14 @@ impl Figure {
             let clusters = pair_of(trial, cluster)?;
             for (values, summary) in values.iter_mut().zip(clusters) {
                 values.push(match measure.source {
-                    Source::Requests(read) => read(summary.tail(warm_at(clusters))?)?,
+                    Source::Requests(_, read) => read(summary.tail(warm_at(clusters))?)?,
                     _ => *summary.totals.get(measure.name)?,
                 });
             }
         }
         let [before, changed] = values.map(Spread::of);
         let (before, changed) = (before?, changed?);
-        let is_apart = before.max.millionths < changed.min.millionths
-            || changed.max.millionths < before.min.millionths;
-        let noise = if trials.len() >= SEED_COUNT { Noise::Percent(2) } else { measure.noise };
-        let is_clear = is_apart && noise.is_exceeded([before.median, changed.median]);
+        let is_clear = is_clear([before, changed], measure.noise, trials.len());
         let has_risen = changed.median.millionths > before.median.millionths;
         let effect = Effect::of(has_risen == (measure.name == COMPLETED));
         let is_one_of_several = trials[0][1].clusters.len() > 1;
@@ -141,7 +155,27 @@ impl Figure {
             changed,
             effect: if is_clear { effect } else { Effect::Unclear },
             is_plural: measure.is_plural,
+            metric: measure.source.keyword().into(),
         })
+    }
+
+    /// The figure of a claim. `None` unless every run has a value with its label.
+    fn of_claim(
+        ClaimedValue { label, metric, .. }: &ClaimedValue,
+        trials: &[Trial],
+    ) -> Option<Self> {
+        let spread = |side: usize| {
+            Spread::of(trials.iter().map(|trial| trial[side].claim(label)).collect::<Option<_>>()?)
+        };
+        let (before, changed) = (spread(0)?, spread(1)?);
+        let noise = match before.median.unit {
+            DisplayUnit::Count => Noise::PoissonUnlessZero,
+            _ => Noise::Percent(25),
+        };
+        let is_clear = is_clear([before, changed], noise, trials.len());
+        let effect = if is_clear { Effect::Different } else { Effect::Unclear };
+        let (name, metric) = (format!("“{label}”"), metric.clone());
+        Some(Self { name, before, changed, effect, is_plural: false, metric })
     }
 
     fn clause(&self) -> Clause {
@@ -194,15 +228,23 @@ fn changed_verdicts(trials: &[Trial]) -> Vec<Clause> {
     clauses
 }
 
+fn join<'c>(clauses: impl Iterator<Item = &'c Clause>) -> String {
+    Vec::from_iter(clauses.take(MAX_CLAUSES).map(|clause| clause.text.as_str())).join(" and ")
+}
+
 /// Joins the most important clauses, so that a gain never appears without its price.
-fn state_difference(clauses: &[Clause]) -> Option<String> {
-    let leading = clauses.first()?.effect;
-    let list = |is_leading: bool| {
-        let agreeing = clauses.iter().filter(|clause| (clause.effect == leading) == is_leading);
-        Vec::from_iter(agreeing.take(MAX_CLAUSES).map(|clause| clause.text.as_str())).join(" and ")
+fn state_difference(verdicts: &[Clause], figures: &[Clause]) -> Option<String> {
+    let having = |effect: Effect| move |clause: &&Clause| clause.effect == effect;
+    let claims = join(figures.iter().filter(having(Effect::Different)));
+    let (main, conjunction, rest) = if claims.is_empty() {
+        let all = || verdicts.iter().chain(figures);
+        let leading = having(all().next()?.effect);
+        (join(all().filter(leading)), "but", join(all().filter(|clause| !leading(clause))))
+    } else {
+        // A claim may itself be a gain or a price, so nothing is set against it.
+        (claims, "while", join(verdicts.iter().chain(figures.iter().filter(having(Effect::Worse)))))
     };
-    let (main, contrary) = (list(true), list(false));
-    Some(if contrary.is_empty() { main } else { format!("{main}, but {contrary}") })
+    Some(if rest.is_empty() { main } else { format!("{main}, {conjunction} {rest}") })
 }
 
 /// Compares the running totals of two series of buckets. A bucket closes with the first event after
@@ -257,7 +299,8 @@ impl Comparison {
         let names = Vec::from_iter(changed.clusters.iter().map(|cluster| cluster.name.as_str()));
         let pairs = names.iter().filter_map(|name| pair_of(first, name));
         let from = pairs.map(warm_at).max().ok_or("The runs have no cluster in common.")?;
-        let mut figures = Vec::new();
+        let claims = changed.claims.iter().filter_map(|claim| Figure::of_claim(claim, trials));
+        let mut figures = Vec::from_iter(claims);
         for measure in MEASURES {
             figures.extend(names.iter().filter_map(|name| Figure::new(measure, name, trials)));
         }
@@ -269,14 +312,20 @@ impl Comparison {
             figure.name == COMPLETED
                 && failures.is_some_and(|failed| failed.effect == figure.effect)
         };
-        let mut clauses = changed_verdicts(trials);
-        clauses.extend(clear.filter(|figure| !is_implied(figure)).map(Figure::clause));
-        let difference = state_difference(&clauses).unwrap_or_else(|| {
-            let is_identical = before.trace_hash == changed.trace_hash
-                && figures.iter().all(|figure| figure.before == figure.changed);
-            let finding = if is_identical { "no difference" } else { "no clear difference" };
-            format!("there is {finding}")
-        });
+        // A claim covers the warm-up too, and would seem to contradict the figure of its metric.
+        let is_claimed = |figure: &Figure| {
+            let mut claims = clear.clone().filter(|claim| claim.effect == Effect::Different);
+            figure.effect != Effect::Different && claims.any(|claim| claim.metric == figure.metric)
+        };
+        let stated = clear.clone().filter(|figure| !is_implied(figure) && !is_claimed(figure));
+        let clauses = Vec::from_iter(stated.map(Figure::clause));
+        let difference =
+            state_difference(&changed_verdicts(trials), &clauses).unwrap_or_else(|| {
+                let is_identical = before.trace_hash == changed.trace_hash
+                    && figures.iter().all(|figure| figure.before == figure.changed);
+                let finding = if is_identical { "no difference" } else { "no clear difference" };
+                format!("there is {finding}")
+            });
         let change = what_if.describe().unwrap_or_else(|| "With nothing changed".into());
         let scope = match trials.len() {
             1 => String::new(),

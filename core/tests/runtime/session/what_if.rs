@@ -49,6 +49,31 @@ fn a_marked_text_plays_the_changed_run() {
 }
 
 #[test]
+fn claims_lead_the_sentence() {
+    let claimed = format!("{RAFT}evidence \"Requests lost\" failed, \"Terms\" terms\n");
+    let comparison = compare(&what_if(&claimed, "3 nodes", "5 nodes"), 1);
+    let sentence = &comparison.sentence;
+    assert!(
+        sentence.starts_with("With 5 nodes instead of 3, “Requests lost” falls from"),
+        "{sentence}"
+    );
+    assert_eq!(comparison.figures[0].effect, Effect::Different);
+    let unchanged = compare(&what_if(&claimed, "3 nodes", "3 nodes"), 1);
+    assert_eq!(unchanged.sentence, "With nothing changed, there is no difference.");
+}
+
+#[test]
+fn a_claim_replaces_the_usual_figure_of_its_metric() {
+    let claimed =
+        format!("{RAFT}evidence \"Requests lost\" failed\n").replace("3 nodes", "5 nodes");
+    let sentence = compare(&what_if(&claimed, "5 nodes", "3 nodes"), 1).sentence;
+    assert!(
+        sentence.contains("“Requests lost” rises") && !sentence.contains("failed requests"),
+        "{sentence}"
+    );
+}
+
+#[test]
 fn a_client_may_be_called_before() {
     let text = "raft 3 nodes\nbefore: put x 1\n";
     assert!(WhatIf::read(LABS, text).is_none() && parse(LABS, text).scenario.statements.len() == 1);
@@ -58,6 +83,7 @@ fn a_client_may_be_called_before() {
 fn changes_are_named() {
     for (old, new, expected) in [
         ("3 nodes", "5 nodes", "With 5 nodes instead of 3"),
+        ("raft 3", "expect durable\nat 1s caption \"Five\"\nraft 5", "With 5 nodes instead of 3"),
         ("reads index", "reads lease", "With reads lease instead of index"),
         (", steady", "", "Without steady"),
         ("at 4s crash n2\n", "", "Without “crash n2 at 4 s”"),

@@ -24,7 +24,7 @@ use crate::panels::download::after_downloads;
 const QUESTIONS: [(&str, &str); 4] = [
     ("How should I shard my database?", "#advisor"),
     ("How much moves when 8 shards become 9?", "#gallery=paper-eight-to-nine&view=results"),
-    ("What does one slow node do to p99?", "#gallery=load-slow-node&view=results"),
+    ("What does one slow node do to p99?", "#gallery=load-slow-node"),
     ("Is a lease read safe when clocks drift?", "#gallery=reads-lease-drift&view=results"),
 ];
 

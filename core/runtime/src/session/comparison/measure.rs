@@ -19,12 +19,22 @@ pub(super) struct Measure {
 
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Source {
-    /// The requests after the warm-up.
-    Requests(fn(&Tail) -> Option<Number>),
+    /// The requests after the warm-up, with the keyword of the metric that covers the whole run.
+    Requests(&'static str, fn(&Tail) -> Option<Number>),
     /// The wrong answers or losses of the whole run.
     Anomalies(fn(&DataCounts) -> u64),
     /// A metric of the scenario language, at the end of the run.
     Metric(&'static str),
+}
+
+impl Source {
+    /// The keyword of the corresponding metric, which is empty if the language has none.
+    pub(super) fn keyword(self) -> &'static str {
+        match self {
+            Self::Requests(keyword, _) | Self::Metric(keyword) => keyword,
+            Self::Anomalies(_) => "",
+        }
+    }
 }
 
 /// The difference between two single runs that another seed might have caused just as well.
@@ -86,19 +96,19 @@ pub(super) const MEASURES: &[Measure] = &[
     Measure {
         name: FAILED,
         is_plural: true,
-        source: Source::Requests(|tail| Some(Number::count(tail.failed))),
+        source: Source::Requests("failed", |tail| Some(Number::count(tail.failed))),
         noise: Noise::Poisson,
     },
     Measure {
         name: COMPLETED,
         is_plural: true,
-        source: Source::Requests(|tail| Some(Number::count(tail.completed))),
+        source: Source::Requests("throughput", |tail| Some(Number::count(tail.completed))),
         noise: Noise::Poisson,
     },
     Measure {
         name: "p99 latency",
         is_plural: false,
-        source: Source::Requests(|tail| {
+        source: Source::Requests("p99", |tail| {
             (tail.completed >= MIN_P99_REQUESTS).then(|| Number::time(tail.p99.0))
         }),
         noise: Noise::Percent(30),
@@ -106,7 +116,9 @@ pub(super) const MEASURES: &[Measure] = &[
     Measure {
         name: "median latency",
         is_plural: false,
-        source: Source::Requests(|tail| (tail.completed > 0).then(|| Number::time(tail.p50.0))),
+        source: Source::Requests("p50", |tail| {
+            (tail.completed > 0).then(|| Number::time(tail.p50.0))
+        }),
         noise: Noise::Percent(15),
     },
     metric("the abort rate", "abort-rate", 30),

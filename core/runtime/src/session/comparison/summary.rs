@@ -2,10 +2,11 @@
 
 use super::measure::{MEASURES, Source};
 use crate::metric::Merge;
+use crate::scenario::evidence::{Claim, Scope};
 use crate::scenario::keywords::find_invariant;
 use crate::scenario::{MetricName, Statement};
 use crate::session::time_series::Outcomes;
-use crate::session::{ActivityBucket, Outcome, Session, Verdict};
+use crate::session::{ActivityBucket, MetricView, Outcome, Session, Verdict};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::string::String;
@@ -22,6 +23,8 @@ const WARM_UP: Duration = Duration::seconds(2);
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RunSummary {
     pub clusters: Vec<ClusterSummary>,
+    /// The results that the scenario's `evidence` lines name, in their written order.
+    pub claims: Vec<ClaimedValue>,
     /// Whether each decided expectation was true, by its wording.
     pub(super) checks: BTreeMap<String, bool>,
     /// The source of each action that did nothing, or that waited for its trigger in vain.
@@ -29,6 +32,15 @@ pub struct RunSummary {
     pub(super) trace_hash: u64,
     /// The reason why the run stopped before its end, if it did.
     pub(super) truncation: Option<String>,
+}
+
+/// The value of a metric over the whole run, under the label that the scenario gives it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ClaimedValue {
+    pub label: String,
+    /// For example, `p99` or `p99(reads)`.
+    pub metric: String,
+    pub value: Number,
 }
 
 /// The results of one cluster in a run.
@@ -77,13 +89,22 @@ impl Session {
             self.text.get(span.start as usize..span.end as usize)
         };
         let clusters = 0..self.scenario().clusters.len();
+        let claims = self.scenario().evidence.claims.iter();
         RunSummary {
             clusters: clusters.map(|index| self.cluster_summary(index, first_action_at)).collect(),
+            claims: claims.filter_map(|claim| self.claimed_value(claim)).collect(),
             checks: self.verdicts().iter().filter_map(|verdict| self.check(verdict)).collect(),
             idle_actions: idle.filter_map(source).map(String::from).collect(),
             trace_hash: self.trace_hash(),
             truncation: self.truncation().map(|truncation| truncation.message()),
         }
+    }
+
+    fn claimed_value(&self, claim: &Claim) -> Option<ClaimedValue> {
+        let Claim::Metric { label, metric, scope: Scope::WholeRun } = claim else { return None };
+        let value = self.metric_source(self.timeline.frontier()).evaluate(metric)?;
+        let metric = MetricView::qualified_name(&metric.keyword, metric.subject.as_deref());
+        Some(ClaimedValue { label: label.clone(), metric, value })
     }
 
     /// The claim of a decided verdict and its truth, whether or not the scenario expected that.
@@ -115,7 +136,7 @@ impl Session {
         counts.lost_writes = counts.lost_writes.max(peak_lost);
         for measure in MEASURES {
             let value = match measure.source {
-                Source::Requests(_) => None,
+                Source::Requests(..) => None,
                 Source::Anomalies(count) => Some(Number::count(count(&counts))),
                 Source::Metric(keyword) => {
                     let metric = MetricName { keyword: keyword.into(), subject: subject.clone() };
@@ -148,6 +169,14 @@ impl Session {
             tails,
             totals,
         }
+    }
+}
+
+impl RunSummary {
+    /// The value of the result with this label.
+    #[must_use]
+    pub fn claim(&self, label: &str) -> Option<Number> {
+        Some(self.claims.iter().find(|claim| claim.label == label)?.value)
     }
 }
 

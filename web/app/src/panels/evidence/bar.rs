@@ -10,6 +10,7 @@ use shardlab_ui::player::session::Session;
 
 use super::claims::{MeasuredClaim, measure};
 use crate::lab::variants::SweepResults;
+use crate::lab::what_if::WhatIfState;
 use crate::panels::verdicts::answer::watch_masked;
 use crate::panels::verdicts::{Answer, outcome_style};
 
@@ -17,9 +18,12 @@ use crate::panels::verdicts::{Answer, outcome_style};
 #[component]
 pub fn EvidenceBar(player: Player, #[prop(into)] on_details: Callback<()>) -> impl IntoView {
     let SweepResults(variants) = use_context::<SweepResults>().unwrap_or_default();
+    let what_if = use_context::<WhatIfState>();
     let claims = Memo::new(move |_| {
         player.run_revision.track();
-        variants.with(|variants| player.read(|session| measure(session, variants)))
+        let earlier = what_if.and_then(|state| state.with_earlier_run(|run| run.claims.clone()));
+        let earlier = earlier.unwrap_or_default();
+        variants.with(|variants| player.read(|session| measure(session, variants, &earlier)))
     });
     let is_complete = player.watch_whole_run(Session::is_history_check_complete);
     let is_masked = watch_masked(player);
@@ -80,15 +84,22 @@ fn Status(player: Player, on_details: Callback<()>) -> impl IntoView {
 
 fn tile(claim: MeasuredClaim, is_known: bool) -> AnyView {
     match claim {
-        MeasuredClaim::Metric { label, value, percent, moment } => {
+        MeasuredClaim::Metric { label, value, earlier, percent, moment } => {
             let value = is_known.then(|| value.unwrap_or_else(|| "no data".to_owned()));
-            let bar = percent.filter(|_| is_known).map(|percent| {
+            let earlier = earlier.filter(|_| is_known);
+            // Each value has its own counterpart, and a bar would compare it with another.
+            let bar = percent.filter(|_| is_known && earlier.is_none()).map(|percent| {
                 view! { <span class="claim-bar"><i style:width=format!("{percent}%")></i></span> }
             });
             view! {
                 <li class="claim" data-outcome=is_known.then_some("measured")>
                     <span class="claim-label">{label}</span>
-                    <b class="claim-value">{value.unwrap_or_else(|| "–".to_owned())}</b>
+                    <b class="claim-value">
+                        {earlier.map(|text| view! {
+                            <span class="claim-earlier">{text}<span class="visually-hidden">" before, and then"</span>" "</span>
+                        })}
+                        {value.unwrap_or_else(|| "–".to_owned())}
+                    </b>
                     {moment.map(|text| view! { <span class="claim-moment">{text}</span> })}
                     {bar}
                 </li>

@@ -5,6 +5,7 @@ use shardlab_layout::unit;
 use shardlab_layout::wording::readable;
 use shardlab_runtime::scenario::evidence::{Claim, Scope};
 use shardlab_runtime::scenario::{MetricName, Scenario};
+use shardlab_runtime::session::comparison::ClaimedValue;
 use shardlab_runtime::session::history::LINEARIZABLE;
 use shardlab_ui::player::session::{MetricView, Number, Outcome, Session};
 use shardlab_worker::parameter_sweep::VariantResult;
@@ -19,6 +20,8 @@ pub(super) enum MeasuredClaim {
         label: String,
         /// `None` if the run has not measured the metric.
         value: Option<String>,
+        /// The value in the earlier run of a what-if.
+        earlier: Option<String>,
         /// The value relative to the largest claim of the same metric, if there are several.
         percent: Option<u32>,
         /// The time of a value that does not cover the whole run, such as "at 2 s".
@@ -49,8 +52,13 @@ pub fn claimed_metrics(scenario: &Scenario) -> impl Iterator<Item = &MetricName>
 
 /// The claims with their results so far. There are none if the scenario has an error or an
 /// expectation has failed, because the author's choice of results would then hide the surprise.
-/// `variants` are the finished runs of the scenario's `vary` statement.
-pub(super) fn measure(session: &Session, variants: &[VariantResult]) -> Vec<MeasuredClaim> {
+/// `variants` are the finished runs of the scenario's `vary` statement, and `earlier` has the results
+/// of a what-if's earlier run.
+pub(super) fn measure(
+    session: &Session,
+    variants: &[VariantResult],
+    earlier: &[ClaimedValue],
+) -> Vec<MeasuredClaim> {
     let scenario = session.scenario();
     if scenario.evidence.claims.is_empty() || session.is_endless() {
         return Vec::new();
@@ -65,6 +73,10 @@ pub(super) fn measure(session: &Session, variants: &[VariantResult]) -> Vec<Meas
             label: label.clone(),
             value: value_of(session, variants, metric, scope)
                 .map(|value| with_separators(&value.text)),
+            earlier: earlier
+                .iter()
+                .find(|claim| claim.label == *label)
+                .map(|claim| claim.value.format()),
             percent: relative_size(session, variants, metric, scope),
             moment: match scope {
                 Scope::Until(at) => Some(format!("at {}", unit::time(at.0 as f64))),

@@ -40,19 +40,30 @@ fn a_written_moment_and_view_win_but_stay_within_the_run() {
 }
 
 #[wasm_bindgen_test]
+fn only_a_claim_with_a_chart_ends_on_the_results() {
+    let view_of = |text: &str| frame(&run(text), StageMode::Results).unwrap().view;
+    assert_eq!(view_of(TWO_RINGS), StageMode::Results);
+    assert_eq!(view_of("end 1s\nring 1 nodes\nevidence \"Keys\" keys\n"), StageMode::Nodes);
+}
+
+#[wasm_bindgen_test]
 fn claims_of_one_metric_share_a_scale() {
     let claim = |label: &str, value: &str, percent| MeasuredClaim::Metric {
         label: label.to_owned(),
         value: Some(value.to_owned()),
+        earlier: None,
         percent: Some(percent),
         moment: None,
     };
-    assert_eq!(measure(&run(TWO_RINGS), &[]), [claim("Few", "10", 25), claim("Many", "40", 100)]);
+    assert_eq!(
+        measure(&run(TWO_RINGS), &[], &[]),
+        [claim("Few", "10", 25), claim("Many", "40", 100)]
+    );
 }
 
 #[wasm_bindgen_test]
 fn claims_do_not_hide_a_failed_expectation() {
-    assert!(measure(&run(&format!("{TWO_RINGS}expect keys(a) = 3\n")), &[]).is_empty());
+    assert!(measure(&run(&format!("{TWO_RINGS}expect keys(a) = 3\n")), &[], &[]).is_empty());
 }
 
 fn values(claims: Vec<MeasuredClaim>) -> Vec<String> {
@@ -68,7 +79,7 @@ const FAILOVER: &str = "raft 3 nodes\nat 50ms campaign n1\nat 1s crash n1\nend 3
 #[wasm_bindgen_test]
 fn a_claim_can_show_an_earlier_value() {
     let claims = r#"evidence "Before" elections at 900ms, "After" elections"#;
-    assert_eq!(values(measure(&run(&format!("{FAILOVER}{claims}")), &[])), ["1", "2"]);
+    assert_eq!(values(measure(&run(&format!("{FAILOVER}{claims}")), &[], &[])), ["1", "2"]);
 }
 
 #[wasm_bindgen_test]
@@ -83,7 +94,7 @@ fn a_claim_about_a_variant_never_shows_the_base_run() {
         error: None,
         truncation_reason: None,
     };
-    assert_eq!(values(measure(&session, &[finished])), ["20", "…"]);
+    assert_eq!(values(measure(&session, &[finished], &[])), ["20", "…"]);
 }
 
 #[wasm_bindgen_test]
