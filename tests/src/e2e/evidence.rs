@@ -34,10 +34,10 @@ pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Resul
 
     lab.wait_for_text("[data-role=key-events]", "n1 becomes leader in term 2")?;
     lab.ctx.window.click("[data-role=key-events] button")?;
-    lab.wait_for("the quoted election", |lab| Ok(lab.time_micros()? / 1_000 == 901))?;
+    lab.wait_for("the quoted election", |lab| Ok(lab.time_micros()? / 1_000 == 921))?;
 
-    // The consoles continue below the stage, which must say so.
-    let lab = open_at_end(ctx, "sql/sql-outbox")?;
+    // The second cluster continues below the stage, which must say so.
+    let lab = open_at_end(ctx, "sql/sql-throttling")?;
     lab.ctx.window.wait_until(
         "!CSS.supports('timeline-scope: --a') || \
          getComputedStyle(document.querySelector('.stage-view'), '::after').visibility === 'visible'",
@@ -48,7 +48,7 @@ pub(super) fn examples_end_on_their_evidence(ctx: &mut TestContext<'_>) -> Resul
     lab.wait_for_text(".claims", "0.41")?;
 
     let lab = open_at_end(ctx, "shards/shards-join")?;
-    lab.wait_for_text(".claims", "16.5 ms")?;
+    lab.wait_for_text(".claims", "17 ms")?;
     lab.ctx.window.find("[data-role=caption][data-time^=Earlier]")?;
     lab.wait_for("the three shards that moved to the new group", |lab| {
         Ok(lab.ctx.window.find_all("[data-group=g4][data-evidence]")?.len() == 3)

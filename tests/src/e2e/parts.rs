@@ -37,7 +37,7 @@ pub(super) fn link_loads_only_its_lab(ctx: &mut TestContext<'_>) -> Result<(), S
     let cases: [(&str, &str, &[&str]); 8] = [
         (RAFT_EXAMPLE, RAFT_PICTURE, &["raft"]),
         (&ring_link, "#stage [data-node]", &["ring"]),
-        ("#gallery=sql-joins", "#stage .sheet", &["sql"]),
+        ("#gallery=sql-joins", "#stage .statements", &["sql"]),
         ("#new", ".preset", &[]),
         ("#advisor", ".advisor", &["advisor_page"]),
         ("#learn", "#learn-heading", &["course"]),
