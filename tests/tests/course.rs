@@ -47,9 +47,11 @@ fn sections() -> Vec<LinkedSection> {
     all
 }
 
+/// A quick run checks every fifth section. `shardlab course` checks a lesson while it is written.
 #[test]
 fn figures_predictions_switches_and_tasks_agree_with_their_runs() {
-    let problems = scale::par_map(&sections(), |LinkedSection { path, section }| {
+    let sample = Vec::from_iter(sections().into_iter().step_by(scale::step(5, 1)));
+    let problems = scale::par_map(&sample, |LinkedSection { path, section }| {
         String::from_iter(
             check(LABS, section).problems.iter().map(|problem| format!("{path}: {problem}\n")),
         )

@@ -40,7 +40,8 @@ fn references_pass_while_starters_and_mistakes_fail() {
         let id = exercise.id.as_str();
         all_claims.extend(claims(exercise, previous).into_iter().map(|claim| (id, claim)));
     }
-    let problems = scale::par_map(&all_claims, |(id, claim)| match claim.verify(LABS, seeds) {
+    let sample = Vec::from_iter(all_claims.into_iter().step_by(scale::step(5, 1)));
+    let problems = scale::par_map(&sample, |(id, claim)| match claim.verify(LABS, seeds) {
         Ok(_) => String::new(),
         Err(problem) => format!("{id}: {problem}\n"),
     });

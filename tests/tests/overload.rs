@@ -120,6 +120,7 @@ fn every_lab_recovers_from_a_tenfold_burst() {
 }
 
 #[test]
+#[ignore = "slow: simulates 45 s of every lab"]
 fn every_lab_recovers_from_random_bursts_slow_machines_and_crashes() {
     let nemesis = "nemesis burst slow-node crash, every 500ms..2s, lasting 500ms..2s, from 10s, \
                    until 15s\nend 45s";

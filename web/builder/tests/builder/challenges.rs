@@ -76,10 +76,11 @@ fn problems(preset: &Preset, seed: u64) -> Vec<String> {
 }
 
 macro_rules! check_presets {
-    ($($id:ident)*) => {
+    ($($(#[$attribute:meta])? $id:ident)*) => {
         const CHECKED_IDS: &[&str] = &[$(stringify!($id)),*];
         $(
             #[test]
+            $(#[$attribute])?
             fn $id() {
                 let seeds = shardlab_test_scale::seeds(1, 1..=10).into_iter();
                 let found = Vec::from_iter(seeds.flat_map(|seed| problems(preset(stringify!($id)), seed)));
@@ -91,7 +92,12 @@ macro_rules! check_presets {
 
 check_presets! {
     sql shards ring quorum raft transactions commit storage ids
-    cassandra dynamodb mongodb postgresql citus vitess redis etcd tikv
+    cassandra postgresql redis etcd
+    #[ignore = "slow: much like `shards`"] dynamodb
+    #[ignore = "slow: much like `shards`"] mongodb
+    #[ignore = "slow: much like `shards`"] tikv
+    #[ignore = "slow: much like `sql`"] citus
+    #[ignore = "slow: much like `sql`"] vitess
 }
 
 #[test]

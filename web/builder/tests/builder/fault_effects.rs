@@ -90,6 +90,7 @@ fn check(start: &Session, untouched: &mut Session, case: &Case) {
 }
 
 #[test]
+#[ignore = "slow: runs every preset twice for each fault"]
 fn each_fault_hurts_and_healing_helps() {
     let systems = SYSTEMS.iter().filter(|preset| preset.id != "transactions");
     for preset in systems.chain(PRODUCTS.iter().filter(|preset| preset.id == "postgresql")) {

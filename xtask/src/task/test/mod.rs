@@ -225,7 +225,10 @@ impl Runner<'_> {
         let binaries = workspace::test_binaries(&mut strict_cargo("test"))?;
         let mut steps =
             Vec::from_iter(binaries.iter().map(|binary| (binary.name(), binary.command())));
-        steps.push(("doctests".to_owned(), cargo("test --doc --no-fail-fast --")));
+        // Rustdoc analyzes and links every crate once more, which takes minutes for a few examples.
+        if self.options.full {
+            steps.push(("doctests".to_owned(), cargo("test --doc --no-fail-fast --")));
+        }
         for (name, mut test) in steps {
             if self.options.full {
                 test.env("SHARDLAB_TEST_SCALE", "full").arg("--include-ignored");

@@ -172,6 +172,7 @@ fn cheap_statements_are_time_sliced() {
 }
 
 #[test]
+#[ignore = "slow: runs every SQL example once more"]
 fn gallery_scenarios_stay_within_budget() {
     let mut checked = 0;
     for files::ScenarioFile { name, text } in files::gallery("sql") {
