@@ -8,6 +8,8 @@ const root = new URL(document.querySelector("link[rel=engine]").dataset.root, lo
 const SETTLED_MS = 110;
 /** A long example goes on filling its timeline. The takeover does not wait for that, so neither need its still. */
 const MAX_CHANGING_MS = 1000;
+/** On a slow machine, mounting a page uses up that time, before its deferred parts have had their turn. */
+const MIN_FRAMES = 5;
 const TIMEOUT_MS = 50000;
 const DESCRIPTION_LENGTH = 200;
 /** Only a computed path is this long. An icon's has a compact notation, and needs all of its digits. */
@@ -24,15 +26,16 @@ const TEXT = ".prose, .brief .question";
 /** Waits until nothing is pending and the markup has stopped changing. */
 async function settle() {
   const started = performance.now();
-  let [markup, changedAt, pendingAt] = ["", started, started];
-  while (performance.now() - changedAt < SETTLED_MS && changedAt - pendingAt < MAX_CHANGING_MS) {
+  let [markup, changedAt, pendingAt, framesSincePending] = ["", started, started, 0];
+  const isChanging = () => performance.now() - changedAt < SETTLED_MS && changedAt - pendingAt < MAX_CHANGING_MS;
+  while (framesSincePending++ < MIN_FRAMES || isChanging()) {
     await new Promise((resolve) => requestAnimationFrame(() => setTimeout(resolve)));
     const pending = app.querySelector("[data-pending]");
     const failure = document.querySelector("#crash-screen, [data-role=learn-error], [data-role=download].failed");
     if (failure) throw new Error(failure.textContent);
     if (pending || markup !== app.innerHTML) [markup, changedAt] = [app.innerHTML, performance.now()];
     if (!pending) continue;
-    pendingAt = changedAt;
+    [pendingAt, framesSincePending] = [changedAt, 0];
     if (pendingAt - started > TIMEOUT_MS) throw new Error(`it is still waiting: ${pending.outerHTML.slice(0, 300)}`);
   }
 }
