@@ -32,6 +32,7 @@ use shardlab_ui::player::Player;
 use shardlab_ui::player::session::Session;
 
 use crate::cluster::Cluster;
+use crate::topology::Topology;
 use editor::Editor;
 use selection::Selection;
 use trials::Trials;
@@ -141,6 +142,10 @@ fn columns(cluster: Cluster) -> AnyView {
                 {editor::source(state)}
                 {open_transactions}
                 {crate::jobs::list(cluster)}
+                // An example's recorded page shows its start, and should have a picture too.
+                <Show when=move || state.selected.read().is_none()>
+                    <Topology cluster is_thumbnail=false />
+                </Show>
                 {panes::pictures(state)}
                 {details::tabs(state)}
             </section>
